@@ -71,7 +71,7 @@ func TestGuard_Durable(t *testing.T) {
 // The system that receives the writes checks the guard. It rejects a writer that was paused while
 // another writer acquired the lock.
 func ExampleGuard() {
-	var guard hawser.Guard // beside the resource, not in the writer
+	var guard hawser.Guard // the guard belongs at the protected resource, not in the writer
 	write := func(f hawser.Fence, what string) {
 		if err := guard.Check(f); err != nil {
 			fmt.Println("refused:", errors.Is(err, hawser.ErrFenced))

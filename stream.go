@@ -35,8 +35,9 @@ const LabelStreamed = "hawser.streamed"
 // StreamEntry is one instruction of an append to a stream. Exactly one of Values, Reset and Commit
 // must be set.
 type StreamEntry struct {
-	// Step names the step that the entry belongs to. The empty name means the current turn. The
-	// cluster resets a turn if the agent's claim ends before a save with [LabelStreamed].
+	// Step names the step that the entry belongs to. The empty name means the current turn, which
+	// is the agent's work since its last save. The cluster discards a turn's chunks if the agent's
+	// claim ends before a save with [LabelStreamed].
 	Step string
 	// Attempt identifies the attempt that produced Values. If the step has chunks of another
 	// attempt, the cluster resets the step first.

@@ -186,7 +186,8 @@ type PreparedID struct {
 	// Cluster is the first 8 hex digits of the cluster id.
 	Cluster    string
 	Generation Generation
-	// Txn is the transaction id without the namespace, which is part of the hash in Agent.
+	// Txn is the transaction id without its namespace. The namespace is covered by the hash in the
+	// field Agent.
 	Txn string
 	// Agent is the first 16 hex digits of the SHA-256 of namespace/name.
 	Agent string

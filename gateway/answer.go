@@ -117,8 +117,8 @@ func decoded(text json.RawMessage) (value any) {
 	return value
 }
 
-// scanTimeout limits how long one request scans for waiting items. After the timeout, the request
-// returns the items found so far.
+// scanTimeout limits how long one request scans for work that waits for a person. After the
+// timeout, the request returns the items found so far.
 const scanTimeout = time.Second
 
 type waitingRequest struct {

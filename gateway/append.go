@@ -51,8 +51,8 @@ func (s *Server) appendState(ctx context.Context, in *appendRequest) (*madeAnswe
 		consume = append(consume, number)
 	}
 	a, state := in.agent(), client.Appended{
-		Base: hawser.Version{Number: in.Base, Size: int64(in.BaseSize), SHA256: hawser.Hash(in.BaseDigest)}, //nolint:gosec // checked above
-		Keep: int64(in.Keep), Tail: in.Tail, SHA256: hawser.Hash(in.Digest),                                 //nolint:gosec // checked above
+		Base: hawser.Version{Number: in.Base, Size: int64(in.BaseSize), SHA256: hawser.Hash(in.BaseDigest)}, //nolint:gosec // BaseSize was checked against MaxStateSize
+		Keep: int64(in.Keep), Tail: in.Tail, SHA256: hawser.Hash(in.Digest),                                 //nolint:gosec // Keep was checked against BaseSize
 	}
 	ctx = in.applyTo(ctx)
 	var v hawser.Version

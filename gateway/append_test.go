@@ -25,8 +25,9 @@ func newAppender(t *testing.T, a *api) *appender {
 	return &appender{a, []string{"", "[]"}}
 }
 
-// add inserts text before the last byte of the newest state, and sends the result as an append to
-// the version base. The arguments of query are added to the URL.
+// add inserts text before the last byte of the newest state. It saves the result with an append
+// request whose base version has the number base. The string query is appended to the request's
+// URL.
 func (a *appender) add(base int, text, query string, headers ...string) answer {
 	head, from := len(a.states)-1, a.states[base]
 	state, keep := strings.TrimSuffix(a.states[head], "]")+text+"]", len(from)-1

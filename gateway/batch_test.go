@@ -87,8 +87,9 @@ func restored(t *testing.T, answer string) (all []restoredState) {
 	return all
 }
 
-// Claim: with deltas, an agent's first state is sent whole, and each later state as one delta that
-// spans the versions between. An earlier state, or a state that differs too much, is sent whole.
+// Claim: if a request for many states accepts deltas, an agent's first state is sent whole, and
+// each later version as one delta from the previously sent version. A version older than the
+// previous one, or a state that differs too much, is sent whole.
 func TestStates_Deltas(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)

@@ -200,7 +200,7 @@ func parseThread(state []byte) (*checkpoint, error) {
 
 // resume adds the write that LangGraph itself makes for Command(resume=answer).
 func (t *checkpoint) resume(answer json.RawMessage) error {
-	first := -1 // index of the first write
+	first := -1 // index in t.Parts of the first pending write of a task
 	finished := map[string]bool{}
 	var asking []taskWrite
 	for i, p := range t.Parts {

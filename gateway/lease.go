@@ -132,7 +132,8 @@ type claiming struct {
 	IfUnowned bool   `header:"Hawser-If-Unowned" doc:"true: save without a fence, even if the agent was claimed before, but fail with busy while it has an owner. Needs feature level 4"`
 }
 
-// applyTo returns a context whose saves follow the headers.
+// applyTo returns a context whose saves obey the request's headers for ending a lease and for
+// saving only while the agent has no owner.
 func (c *claiming) applyTo(ctx context.Context) context.Context {
 	use := wire.ClaimUse{IfUnowned: c.IfUnowned}
 	if c.EndLease != nil {

@@ -27,8 +27,9 @@ func TestSave_KeepsTheCallersDelta(t *testing.T) {
 		a.call("PUT", "/v1/state/x", string(state)).want(t, 201, "")
 		for number := 1; number <= record.MaxChain+1; number++ {
 			next := slices.Concat(state, state[number*repeated:][:repeated], bytes.Repeat([]byte{byte(number)}, 5000))
-			// This delta inserts a distant part of the base twice. The node finds the first insertion in
-			// the base, but only a full search would find the second.
+			// Build a wasteful delta, which sends as literal bytes a range that it could copy from
+			// the base. The range appears twice in the literal bytes. The node finds the first
+			// occurrence in the base, but only a full search would find the second.
 			masked := slices.Clone(state)
 			clear(masked[number*repeated:][:repeated])
 			wasteful, _ := delta.EncodePlain(masked, next, len(next))

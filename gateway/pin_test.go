@@ -12,8 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// Claim: a node executes a request only if Cluster-Id allows the node's cluster, and it reports its
-// cluster only to a caller that may switch to it.
+// Claim: a node executes a request only if the request's Cluster-Id header allows the node's
+// cluster. The node reveals its cluster ID only to a caller that is allowed to switch to that
+// cluster.
 func TestPin(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		n := simtest.StartCluster(t, 1, simtest.InMemory).Node(0)

@@ -33,7 +33,7 @@ func dueBody(leases int, more string) string {
 	for i := range ids {
 		ids[i] = hawser.NewLeaseID().String()
 	}
-	list, _ := json.Marshal(ids) //nolint:errchkjson // the ids are strings
+	list, _ := json.Marshal(ids) //nolint:errchkjson // encoding strings cannot fail
 	return fmt.Sprintf(`{"prefix": "chat", "leases": %s, "ttl_ms": 60000%s}`, list, more)
 }
 
@@ -108,8 +108,8 @@ func TestQueues_MessageWakesAWaitingCall(t *testing.T) {
 	})
 }
 
-// The first call that serves a prefix finds the agents that already wait. A postponed agent is due
-// after its delay.
+// The first claim call with "serve": true finds the agents below its prefix that were already
+// waiting. A postponed agent is due after its delay.
 func TestQueues_ServeAndPostpone(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	a := serve(t, c, 0)
@@ -129,7 +129,8 @@ func TestQueues_ServeAndPostpone(t *testing.T) {
 	}
 }
 
-// Programs that predate the index write without claims, so a prefix with a wake label is not fenced.
+// A claim from a queue with its own wake label does not fence the agent, because programs that
+// predate the cluster's index of due agents write without claims.
 func TestQueues_WakeLabelDoesNotFence(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	a := serve(t, c, 0)

@@ -147,9 +147,9 @@ func (s *stateCache) clear() {
 	}
 }
 
-// restoreRange serves a Range request. It asks the node for the version every time, so that the
-// node authorizes the caller and checks that the version still exists. It returns nil if the cache
-// does not apply.
+// restoreRange serves a Range request from the cache of restored states. It asks the node for the
+// version's metadata every time, so that the node authorizes the caller and checks that the version
+// still exists. It returns nil if the cache does not apply.
 func (s *Server) restoreRange(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
 	a := in.agent()
 	v, err := s.find(ctx, a, in)

@@ -42,7 +42,7 @@ func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 // test modifies openapi.json.
 func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
 	if compat.Writing() {
-		return // a release is being recorded, so the recorded files are incomplete
+		return // skip while this run records a release's API, because the recorded files are incomplete
 	}
 	require := func(schema, key string) func(*httpLister) {
 		return func(l *httpLister) {

@@ -33,7 +33,7 @@ func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
 			}
 			state := fmt.Sprint("round ", round)
 			var first sync.WaitGroup
-			first.Go(func() { // ignore the response; the next attempt must find the outcome
+			first.Go(func() { // ignore this attempt's response; the retry must find out whether it saved
 				_, _ = nodes[(leader+round/2)%3].try(t.Context(), "PUT", "/v1/state/x", state, headers...)
 			})
 			time.Sleep(rand.N(4 * time.Millisecond)) // picks a random point during the save

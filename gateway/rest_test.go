@@ -292,7 +292,7 @@ func TestAnswers(t *testing.T) {
 		if got := a.call("GET", "/v1/state/poet", "").want(t, 200, ""); got.body != "poet" {
 			t.Errorf("the poet is %q", got.body)
 		}
-		a.call("PUT", "/v1/state/poet", "free").want(t, 201, "") // answering does not make the agent require a claim
+		a.call("PUT", "/v1/state/poet", "free").want(t, 201, "") // a write without a fence still succeeds after the question was answered
 	})
 }
 

@@ -103,8 +103,8 @@ func on[In, Out any](
 	}
 }
 
-// opener is implemented by requests that embed space or named. open sets the client for the
-// request's namespace.
+// opener is implemented by the request types that take a namespace, by embedding the type space or
+// named. The method open gives the request a Hawser client for that namespace.
 type opener interface {
 	open(s *Server, instance string) error
 }

@@ -115,7 +115,8 @@ func (s *Server) savePart(ctx context.Context, all *saveEachRequest, p *eachPart
 	return s.save(flowcontrol.WithMemoryBudget(ctx, held), in)
 }
 
-// appendPart handles a part that appends. r contains the part's agent and headers.
+// appendPart handles one save of a multi-save request, if that save appends to an earlier version.
+// r contains the agent and the headers of that save.
 func (s *Server) appendPart(ctx context.Context, r *http.Request, namespace, rawQuery string, tail []byte) (*madeAnswer, error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {

@@ -25,7 +25,8 @@ const (
 	cursorEpoch, cursorSeconds = 1_728_432_000, 20
 )
 
-// nextCursor returns a cursor that is higher than the caller's, so that no cache repeats a response.
+// nextCursor returns the Durable Streams cursor for a response. It is higher than the cursor that
+// the caller sent, so the caller's next URL is new and no HTTP cache repeats a response.
 func nextCursor(previous string) string {
 	seen, _ := strconv.ParseInt(previous, 10, 63) // a missing or malformed cursor counts as 0
 	return strconv.FormatInt(max((time.Now().Unix()-cursorEpoch)/cursorSeconds, seen+1), 10)
@@ -96,7 +97,8 @@ func appendEventArray(dst []byte, events []hawser.StreamEvent) []byte {
 	return append(dst, ']')
 }
 
-// durableFormat returns the format of live=sse: a data event and a control event for each page.
+// durableFormat returns the function that formats responses to Durable Streams reads with live=sse.
+// For each page of events, it writes a data event and a control event.
 func durableFormat(cursor string) func([]byte, *feed.Page, bool) []byte {
 	return func(dst []byte, page *feed.Page, _ bool) []byte {
 		if len(page.Events) > 0 { // the id lets an EventSource resume

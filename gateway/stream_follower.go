@@ -51,7 +51,8 @@ type follower struct {
 	conn atomic.Pointer[net.Conn]
 }
 
-// buffers holds the buffers for pages, so that an idle reader has none.
+// buffers pools the buffers in which stream events are formatted, so that an idle reader holds no
+// buffer.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 func (f *follower) wake() {
@@ -137,8 +138,9 @@ func (f *follower) run() {
 
 var keepAliveComment = []byte(": keep-alive\n\n")
 
-// keepAlive sends a comment, and reports whether the response continues. It does not read the store,
-// which would grow the stack of every idle reader.
+// keepAlive sends a server-sent event comment to keep the connection open, and reports whether the
+// response continues. It does not read the store, because that call would grow the goroutine stack
+// of every idle reader.
 func (f *follower) keepAlive() (isOpen bool) {
 	if err := f.reader.Check(); err != nil {
 		f.write(appendErrorEvent(nil, describe(err)))
@@ -153,7 +155,7 @@ func (f *follower) wait(due time.Time) (isChanged, isOpen bool) {
 	for {
 		_ = conn.SetReadDeadline(due) // if the connection is closed, the read fails too
 		select {
-		case <-f.changed: // checked after the deadline is set, so that no wake is lost
+		case <-f.changed: // check this after setting the deadline, so that a concurrent call of wake is not missed
 			return true, true
 		default:
 		}

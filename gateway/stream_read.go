@@ -22,7 +22,8 @@ const streamsPath = "/v1/streams/"
 // streamPlace is the position at which a reader starts.
 type streamPlace struct {
 	hawser.StreamPosition
-	// isSet is false for a missing or empty parameter. isEnd is set for the id of an end event.
+	// isSet is false if the request gives no start position or an empty one. isNow is set for the
+	// position "now". isEnd is set if the position is the id of the stream's end event.
 	isSet, isNow, isEnd bool
 }
 
@@ -117,8 +118,9 @@ func (in *followRequest) start(r *http.Request) streamPlace {
 	return cmp.Or(in.Last, in.After, in.Offset)
 }
 
-// open reserves the connection, decodes the request into in, and opens its reader. A signed request
-// reserves the connection last, because the signature determines whose share it counts against.
+// open counts the connection against the caller's connection limit, decodes the request into in,
+// and opens a reader of the stream. For a signed URL it counts the connection last, because the
+// signature determines whose limit applies.
 func (f *follower) open(w http.ResponseWriter, r *http.Request, takes parameters, in *followRequest) (err error) {
 	ctx, query, openStream := r.Context(), r.URL.Query(), f.server.cfg.OpenStream
 	waits := !query.Has("offset") || query.Has("live")
@@ -146,7 +148,7 @@ func (f *follower) open(w http.ResponseWriter, r *http.Request, takes parameters
 		return err
 	}
 	share := f.reader.Identity()
-	if share != "" { // browsers must not use up the connections of the backend that signs for them
+	if share != "" { // count signed URLs separately, so that browsers cannot use up their signer's connections
 		share += "\x00signed"
 	}
 	f.leave, err = connlimit.Enter(w, r.WithContext(connlimit.WithCaller(ctx, connlimit.Caller{Identity: share})), waits)

@@ -41,7 +41,7 @@ func (a *api) follow(path string, headers ...string) *eventSource {
 		name, value, _ := strings.Cut(header, ": ")
 		r.Header.Add(name, value)
 	}
-	resp, err := http.DefaultClient.Do(r) //nolint:bodyclose // cancel closes the connection
+	resp, err := http.DefaultClient.Do(r) //nolint:bodyclose // canceling the context closes the connection
 	if err != nil || resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != "text/event-stream" {
 		a.t.Fatalf("GET %s: %+v, %v", path, resp, err)
 	}
@@ -211,7 +211,7 @@ func TestStreams_SlowAndManyReaders(t *testing.T) {
 	a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
 	stalled, quick := a.follow("/v1/streams/a"), a.follow("/v1/streams/a")
 	large := strings.Join(slices.Repeat([]string{`"` + strings.Repeat("x", 60_000) + `"`}, 4), ",")
-	for range 60 { // more than the buffers of a connection hold
+	for range 60 { // write more data than the stalled reader's connection can buffer
 		a.call("POST", "/v1/streams/a", appendBody(large, "")).want(t, 200, "")
 		quick.want("xx", "xx", "xx", "xx")
 	}

@@ -42,8 +42,9 @@ type streamAppendAnswer struct {
 	Pause int64  `json:"pause_ms" doc:"the time to leave between this request and the next; it rises with the cluster's load"`
 }
 
-// appendStream makes one call. The node itself retries across an election, and the writer must see
-// an overload at once.
+// appendStream appends to an agent's output stream with a single call to the node. It does not
+// retry, because the node itself retries across an election, and the writer must see an overload at
+// once.
 func (s *Server) appendStream(ctx context.Context, in *streamAppendRequest) (*streamAppendAnswer, error) {
 	a := &in.Append
 	req := &hawserv1.AppendStreamRequest{

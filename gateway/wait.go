@@ -27,7 +27,7 @@ type waitAnswer struct {
 	State []byte `json:"state_base64,omitzero" doc:"the state of the newest version, if the agent is finished and the state has at most 64 KiB"`
 }
 
-// isPending reports whether the caller wants to keep waiting for the agent.
+// isPending reports whether the wait should continue, given the agent's current metadata in found.
 func (in *waitRequest) isPending(found *hawser.Agent) bool {
 	if found.Version == nil {
 		return false
@@ -50,7 +50,7 @@ func (s *Server) wait(ctx context.Context, in *waitRequest) (*waitAnswer, error)
 	out := &waitAnswer{agent: jsonview.OfAgent(found)}
 	if v := found.Version; v != nil && v.Labels["hawser.finished"] != "" && v.Size <= maxWaitState {
 		cp, err := in.agent().Restore(ctx, client.AtVersion(v.Number), client.Stale(), client.WithoutMessages())
-		if err == nil && cp.Version.SHA256 == v.SHA256 { // otherwise the caller's own read gets the state or the error
+		if err == nil && cp.Version.SHA256 == v.SHA256 { // otherwise omit the state, and let the caller read it separately
 			out.State = cp.State
 		}
 	}
@@ -63,7 +63,7 @@ func (s *Server) awaitChange(ctx, waiting context.Context, in *waitRequest) (haw
 	if waiting.Err() != nil {
 		return a.Show(ctx)
 	}
-	watching, cancel := context.WithCancel(ctx) // without the deadline, which the node would reach first and report as an error
+	watching, cancel := context.WithCancel(ctx) // omit the wait's deadline, because the node would report reaching it as an error
 	defer cancel()
 	defer context.AfterFunc(waiting, cancel)()
 	events, err := hawserv1.NewWatchClient(s.node).Watch(watching, &hawserv1.WatchRequest{

@@ -49,7 +49,7 @@ func (w *writing) performExpecting(ctx context.Context, s *Server, kind hawser.R
 	switch number, isOne := w.Match.one(); {
 	case w.Match == nil && w.NoneMatch == nil:
 		return on(nil)
-	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // reject the quoted star, which would overwrite the state that the caller meant to protect
+	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // "*" in quotes is no wildcard, so the write would overwrite an existing state
 		return invalid("If-None-Match", "send * without quotes")
 	case w.Match == nil && w.NoneMatch.any:
 		return on(new(uint64))

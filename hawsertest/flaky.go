@@ -53,7 +53,7 @@ type Flaky struct {
 	mu      sync.Mutex
 	next    []Trouble
 	trouble Trouble
-	over    chan struct{} // closed when trouble changes; nil if no call is waiting
+	over    chan struct{} // closed when the field trouble changes; nil if no call is waiting
 	timer   *time.Timer   // ends trouble; nil if trouble has no time limit
 }
 

@@ -174,15 +174,16 @@ const (
 	// cachedFrames is the number of decompressed frames to cache. A delta chain may alternate
 	// between the frames of several agents.
 	cachedFrames = 4
-	// cachedContents limits the cached index entries of shared sections to 32 MiB.
+	// cachedContents is the max number of index entries that are cached for parts of the archive
+	// that several agents share. The entries then use at most 32 MiB.
 	cachedContents = 1 << 22
 )
 
 // cache holds section indexes and frames for reuse across agents: many agents may be forks of one
 // agent, and each needs that agent's section. It is not safe for concurrent use.
 type cache struct {
-	sections map[int64][]run // by offset; immutable once cached
-	contents int             // total index entries in sections
+	sections map[int64][]run // the index of each agent's section, by file offset; immutable once cached
+	contents int             // total number of index entries in the map sections
 	frames   [cachedFrames]cachedFrame
 	oldest   int // index in frames of the next one to evict
 }

@@ -29,7 +29,7 @@ func longKey(i int) string {
 func TestHostile_LongIndex(t *testing.T) {
 	const blocks = 10_000
 	f := newForge()
-	f.file = append(f.file, make([]byte, blocks*minFrame)...) // sections that are never read
+	f.file = append(f.file, make([]byte, blocks*minFrame)...) // filler for the agents' data, which the test never reads
 	f.trailer.table = int64(len(f.file))
 	f.file = append(f.file, make([]byte, blocks*minFrame)...)
 	f.trailer.index = int64(len(f.file))

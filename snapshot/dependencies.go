@@ -13,8 +13,8 @@ import (
 type segmentRange struct {
 	segment, parent uint64
 	parentPosition  uint32
-	first           uint32 // first position of the segment
-	from, to        uint32 // the section holds positions [from, to)
+	first           uint32 // position of the segment's first keyframe or delta
+	from, to        uint32 // this range covers the segment's positions [from, to)
 	shared          bool
 	section         span // set when the section ends
 }
@@ -53,7 +53,8 @@ func (s *dependencyTracker) content(c *Content) {
 	last.to = c.Position + 1
 }
 
-// refer records that a version or a segment of the agent needs the given content.
+// refer records that the current agent depends on the keyframe or delta at the given position of a
+// segment.
 func (s *dependencyTracker) refer(segment uint64, position uint32) {
 	i := sort.Search(len(s.own), func(i int) bool { return s.own[i].segment >= segment })
 	if i < len(s.own) && s.own[i].segment == segment && position >= s.own[i].from && position < s.own[i].to {
@@ -91,7 +92,8 @@ func (s *dependencyTracker) end(section span) ([]span, error) {
 	return needs, nil
 }
 
-// resolve appends the sections that hold the given content and its delta bases.
+// resolve appends to needs the file ranges that hold the keyframe or delta at the given segment and
+// position, and the deltas and the keyframe that it is based on.
 func (s *dependencyTracker) resolve(needs []span, segment uint64, position uint32) ([]span, error) {
 	for segment != 0 {
 		holders := s.known[segment]

@@ -13,8 +13,8 @@ import (
 // Change describes how an agent differs between two archives.
 type Change struct {
 	ID hawser.AgentID
-	// Old and New are nil if the agent has no live version in that archive. If both are set, their
-	// heads differ.
+	// Old and New are the agent's entries in the first and the second archive. Each is nil if the
+	// agent has no live version in that archive. If both are set, their heads differ.
 	Old, New *Entry
 }
 

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: an archive gets format 4 exactly if it has a rule for finished agents, so that releases refuse
-// it by its format number. The other fields of the header survive, also in a purged copy.
+// Claim: an archive gets format 4 exactly if it has a retention rule for finished agents, so that
+// older releases reject it by its format number. The other fields of the header are preserved, also
+// in a copy from which agents were removed.
 func TestWriter_FormatFollowsThePolicies(t *testing.T) {
 	position := Position{Offset: 300, Time: 301}
 	for _, h := range []Header{{}, {Namespace: "default", Work: true}, {Work: true, Access: true, Position: position}} {

@@ -80,7 +80,7 @@ func frameChecksum(head []byte, offset int64, stored []byte) uint32 {
 type frameInfo struct {
 	kind     frameKind
 	encoding byte
-	stored   int // bytes after the header
+	stored   int // number of bytes that follow the frame's header in the file
 	unpacked int
 	checksum uint32
 }

@@ -38,7 +38,7 @@ func TestGolden(t *testing.T) {
 	versions := 0
 	for ref, want := range newSample().states {
 		if ref.Agent.Name == "crewman" || ref == (hawser.VersionRef{Agent: id("zed"), Number: 2}) {
-			continue // this version was too large to check in, so the file marks it as bad
+			continue // this version was too large to commit to git, so the golden file marks it as bad
 		}
 		e, err := a.Agent(ref.Agent)
 		if err != nil {

@@ -56,8 +56,8 @@ type Header struct {
 	// Continues is the ID of the cluster that this cluster replaced, or zero if there is none or it
 	// is unknown.
 	Continues [16]byte
-	// Position is the point in the cluster's changes at which increments continue the archive. It is
-	// zero if no increment can follow.
+	// Position is the point in the cluster's changes from which incremental backups continue the
+	// archive. It is zero if no incremental backup can follow.
 	Position Position
 	// Extended indicates that the archive holds an item for which [IsExtended] is true. A [Writer]
 	// sets it when it receives such an item.

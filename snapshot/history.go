@@ -21,12 +21,12 @@ import (
 type History struct {
 	archive *Archive
 	entry   Entry
-	agent   *Agent // nil if the item is damaged
+	agent   *Agent // nil if the Agent item is damaged
 	runs    []run  // sorted by segment, then position
 
 	segments, own uint64 // number of segments and contents in the agent's own section
 
-	versions itemPos // position of the first version, or 0
+	versions itemPos // file position of the agent's first Version item, or 0
 	damage   error   // first corruption found, or nil
 	state    cachedState
 	cache    *cache
@@ -37,8 +37,8 @@ type History struct {
 type run struct {
 	segment, parent uint64
 	parentPosition  uint32
-	first           uint32 // first position of the segment
-	from            uint32 // first position of this run
+	first           uint32 // position of the segment's first keyframe or delta
+	from            uint32 // position of the first element of contents
 	end             int64  // end offset of the section
 	contents        []itemPos
 }
@@ -141,8 +141,8 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 	}
 }
 
-// record counts or remembers an item that was read from the agent's own section of the archive, at
-// position p.
+// record updates the history with an item that was read at position p of the agent's own section of
+// the archive. For example, it keeps the Agent item, and counts the Segment and Content items.
 func (h *History) record(item Item, p itemPos) {
 	switch item := item.(type) {
 	case *Agent:
@@ -158,7 +158,8 @@ func (h *History) record(item Item, p itemPos) {
 	}
 }
 
-// runBuilder builds the index of the contents in one agent's section of an archive.
+// runBuilder builds the index of the keyframes and deltas that one agent's section of an archive
+// stores.
 type runBuilder struct {
 	end   int64 // end offset of the section
 	list  []run
@@ -205,8 +206,8 @@ func (r *runBuilder) content(c *Content, p itemPos) {
 	last.contents = append(last.contents, p)
 }
 
-// contentsIn estimates the memory that runs uses, as a number of content entries. Each run counts
-// as segmentWeight entries in addition to its contents.
+// contentsIn estimates the memory that the index in runs uses, measured in index entries. Each
+// keyframe or delta counts as one entry, and each element of runs as segmentWeight more.
 func contentsIn(runs []run) int {
 	n := len(runs) * segmentWeight
 	for i := range runs {

@@ -110,8 +110,8 @@ func TestVerify_NamesTheDamage(t *testing.T) {
 		t.Errorf("a version that was in a damaged frame: %v", err)
 	}
 
-	// The section of crew/a holds contents that crew/b shares. Damage there makes both agents lose
-	// versions, but crew/b loses only its first.
+	// The part of the file that belongs to the agent crew/a holds data that crew/b shares. Damage
+	// there makes both agents lose versions, but crew/b loses only its first version.
 	file[e.offset+frameHeader+20] ^= 4
 	shared, err := a.Agent(id("crew/a"))
 	if err != nil {

@@ -34,7 +34,8 @@ const (
 	typePart
 	typeVersion
 
-	// Work items, added in format 2.
+	// The following types describe messages, effects, transactions and cuts. They were added in
+	// format 2.
 	typeInbox
 	typeMessage
 	typeSession
@@ -43,7 +44,7 @@ const (
 	typeTransaction
 	typeCut
 
-	// Access items, added in format 3.
+	// The following types describe tokens and access rules. They were added in format 3.
 	typeToken
 	typeRule
 	typeEnforcement
@@ -78,9 +79,9 @@ type Agent struct {
 	Created, Deleted int64
 }
 
-// Segment is a run of contents at consecutive positions. Its Content items follow it. If a later
-// agent needs more contents of a shared segment, the Segment item appears again with that agent,
-// followed only by the additional contents.
+// Segment is a sequence of keyframes and deltas ("contents") at consecutive positions. Its Content
+// items follow it. If a later agent needs more contents of a shared segment, the Segment item
+// appears again with that agent, followed only by the additional contents.
 type Segment struct {
 	// ID orders segments: a parent's ID is lower than its child's.
 	ID uint64
@@ -88,28 +89,29 @@ type Segment struct {
 	// first content is a keyframe.
 	Parent         uint64
 	ParentPosition uint32
-	// First is the position of the first content.
+	// First is the position of the segment's first keyframe or delta.
 	First uint32
 	// Shared indicates that versions of several agents may refer to the segment.
 	Shared bool
 }
 
-// Content is the next content of the preceding segment. Its Upload field is not stored. If Parts is
-// not 0, Data is empty and that number of Part items follows.
+// Content is a keyframe or a delta. It takes the next position in the segment that the last Segment
+// item began. Its Upload field is not stored. If Parts is not 0, Data is empty and that number of
+// Part items follows.
 type Content struct {
 	Segment  uint64
 	Position uint32
 	record.Content
 }
 
-// Part is the next part of the preceding content.
+// Part is the next piece of the data of the preceding [Content] item.
 type Part struct {
 	Index uint32
 	// Data has record.PartSize bytes, except that the last part may be shorter.
 	Data []byte
 }
 
-// Version is a version of the preceding agent.
+// Version is a version of the agent that the last Agent item in the archive describes.
 type Version struct {
 	// The Agent field of Version is not set.
 	hawser.Version

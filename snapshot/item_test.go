@@ -176,7 +176,7 @@ func TestParseItem_RejectsInvalidItems(t *testing.T) {
 	}
 }
 
-// rawItem is an item given by its bytes.
+// rawItem is an archive item that is given directly as its encoded bytes.
 type rawItem []byte
 
 func (rawItem) itemType() itemType { return 0 }

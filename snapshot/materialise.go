@@ -65,8 +65,8 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	return at.state, nil
 }
 
-// apply applies the content that the chain link s refers to, starting from the given state. It
-// returns the new state.
+// apply loads the keyframe or delta that s locates, and returns the resulting state. A delta is
+// applied to the state in at.
 func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 	c, err := h.load(s)
 	if err != nil {

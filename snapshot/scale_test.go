@@ -27,7 +27,7 @@ import (
 // full-scale run uses 1000000, which takes half a minute and 10 GB of disk.
 const scaleEnv = "HAWSER_TEST_ARCHIVE_AGENTS"
 
-// With these values, 10^6 agents hold 10 GB of content.
+// With these values, a million agents hold 10 GB of states in total.
 const (
 	scaleVersions = 3
 	scaleState    = 10_000 / scaleVersions
@@ -124,7 +124,7 @@ func writeScale(t *testing.T, out io.Writer, agents int) int64 {
 		a := &Agent{ID: id(name), Head: scaleVersions, Live: scaleVersions, Versions: scaleVersions, Created: 1e18}
 		add(a)
 		var versions [scaleVersions]*Version
-		var created [scaleVersions]time.Time // within 100 days
+		var created [scaleVersions]time.Time // random creation times within a span of 100 days
 		for k := range created {
 			created[k] = time.UnixMilli(1_700_000_000_000 + random.Int64N(8_640_000_000))
 		}

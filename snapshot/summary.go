@@ -23,7 +23,8 @@ type Summary struct {
 	// Segments and Contents count the items that store the versions' data.
 	Segments, Contents uint64
 	Policies, Floors   uint64
-	// Transactions counts unfinished transactions and remembered commits.
+	// Transactions counts the unfinished transactions, and the committed ones that the cluster
+	// still remembered.
 	Transactions, Locks, Leases uint64
 	// Messages counts the messages in inboxes. WorkBytes is the size of all work items in the file.
 	Messages, Sessions, Effects, Cuts uint64
@@ -31,8 +32,8 @@ type Summary struct {
 	// Tokens and Rules count the items of [Access].
 	Tokens, Rules uint64
 
-	// continues and position are fields of the [Header]. They are stored in the summary because older
-	// readers skip unknown tags there.
+	// continues and position hold the [Header] fields Continues and Position. The file stores them
+	// in the summary, because older readers skip unknown fields there.
 	continues [16]byte
 	position  Position
 }
@@ -47,7 +48,7 @@ func (s *Summary) numbers() map[uint64]*uint64 {
 	}
 }
 
-// Tags of the values that are not counters.
+// These tags identify the summary's fields in the file, for the fields that are not plain counters.
 const (
 	tagContentBytes = 5
 	tagStoredBytes  = 6

@@ -17,12 +17,12 @@ import (
 type sectionChecker struct {
 	agent    *Agent
 	segment  *Segment
-	content  *Content // last content
-	contents uint64   // contents seen in the current segment
-	parts    uint32   // parts seen of the current content
-	bytes    int64    // total size of those parts
-	crc      uint32   // running checksum of those parts
-	version  *Version // last version
+	content  *Content // the last Content item, a keyframe or a delta
+	contents uint64   // number of Content items seen in the current segment
+	parts    uint32   // number of Part items seen for the last Content item
+	bytes    int64    // total size of the Part items seen
+	crc      uint32   // running checksum of the Part items seen
+	version  *Version // the last Version item
 	versions uint64
 }
 
@@ -163,8 +163,8 @@ func (s *sectionChecker) end() error {
 // orderChecker checks that an archive's retention policies, namespace floors and agents are sorted,
 // and that its tokens and access rules precede them.
 type orderChecker struct {
-	stage itemType // type of the last policy, floor or agent
-	last  string   // key of that item
+	stage itemType // type of the last Policy, Floor or Agent item
+	last  string   // sort key of the last policy, floor or agent
 }
 
 func (o *orderChecker) add(item Item) error {

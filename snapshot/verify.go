@@ -28,7 +28,7 @@ type Report struct {
 	First *Damage
 	// Faults counts all problems found. BadVersions counts the versions that cannot be restored.
 	Faults, BadVersions uint64
-	// Bad lists those versions with the reasons, in at most MaxBad entries.
+	// Bad lists the versions that cannot be restored, with the reasons, in at most MaxBad entries.
 	Bad []BadVersion
 }
 
@@ -232,7 +232,7 @@ func (v *verifier) agent(e Entry) error {
 	got := Entry{ID: e.ID, offset: e.offset, length: e.length, needs: e.needs}
 	for version, err := range h.Versions() {
 		if err != nil {
-			break // already reported; missing versions are counted below
+			break // the damage is already reported, and the missing versions are counted below
 		}
 		got.addVersion(version)
 		if err := CheckNames(version); err != nil {
@@ -289,7 +289,8 @@ func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.unplaced = &Damage{Offset: h.entry.offset, Agent: h.entry.ID, Err: err}
 }
 
-// bad records a number of versions that cannot be restored because of err.
+// bad records that versions of an agent cannot be restored because of err. The parameter versions
+// is their count, and number is the version number to report.
 func (v *verifier) bad(agent hawser.AgentID, number, versions uint64, err error) {
 	v.report.Faults++
 	v.report.BadVersions += versions

@@ -51,7 +51,7 @@ func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress fun
 	if err := x.await(hash); err != nil {
 		return nil, err
 	}
-	if err := ctx.Err(); err != nil { // cancellation closed x.order early
+	if err := ctx.Err(); err != nil { // after a cancellation, the loop above may have seen only some tasks
 		return nil, err
 	}
 	whole.report.SHA256 = hash.found.report.SHA256
@@ -67,7 +67,7 @@ type verification struct {
 	// tasks feeds the workers. order carries the same tasks in file order, for merging their
 	// results.
 	tasks, order chan *verifyTask
-	// large is held while an agent with large states is rebuilt.
+	// large is a lock that lets only one goroutine at a time rebuild an agent with large states.
 	large sync.Mutex
 
 	mu          sync.Mutex
@@ -169,7 +169,7 @@ func (x *verification) advance(n int64) error {
 	return x.ctx.Err()
 }
 
-// add merges the findings of the next task, o, into v.
+// add merges the findings of o, the verifier of the next part of the file, into v.
 func (v *verifier) add(o *verifier) {
 	r, found := &v.report, &o.report
 	if r.First == nil && o.unplaced != nil {

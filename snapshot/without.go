@@ -60,7 +60,8 @@ type remover struct {
 	source   *History
 }
 
-// plan finds the sections to remove, and indexes those that remaining agents depend on.
+// plan finds the agents to remove. It indexes the data of those removed agents that remaining
+// agents depend on.
 func (r *remover) plan(ctx context.Context) error {
 	lenders := map[span]bool{}
 	for e, err := range r.a.Agents("", "") {
@@ -186,7 +187,8 @@ func (r *remover) agent(e Entry) error {
 		if err != nil {
 			return err
 		}
-		// Segments must be in ascending order and precede the versions.
+		// Insert the segments that this agent needs from removed agents at the right place:
+		// segments must be in ascending order of ID, and must precede the versions.
 		own, isSegment := item.(*Segment)
 		_, isVersion := item.(*Version)
 		for len(segments) > 0 && (isVersion || isSegment && segments[0] < own.ID) {
@@ -228,7 +230,7 @@ func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
 		return nil, nil
 	}
 	loans, fresh := map[uint64]uint32{}, []uint64(nil)
-	own := map[uint64]uint32{} // by segment, the first position in the agent's own section
+	own := map[uint64]uint32{} // maps a segment ID to the first position that the agent stores itself
 	need := func(segment uint64, position uint32) {
 		from, here := own[segment]
 		if here && position >= from || r.borrowed[segment] == nil || position < r.next[segment] {
@@ -268,8 +270,9 @@ func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
 	return loans, nil
 }
 
-// copyBorrowed copies the contents of a segment that were stored with removed agents, up to and
-// including position to. If begin is set, it first writes the Segment item.
+// copyBorrowed copies the keyframes and deltas of a segment that were stored with removed agents,
+// up to and including the position given by the parameter to. If begin is set, it first writes the
+// Segment item.
 func (r *remover) copyBorrowed(segment uint64, to uint32, begin bool) error {
 	runs := r.borrowed[segment]
 	if begin {

@@ -147,7 +147,7 @@ func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	return nil
 }
 
-// orphan writes the journal of a removed agent, with only the effects that forks inherit.
+// orphan writes the effect journal of a removed agent, with only the effects that forks inherit.
 func (r *remover) orphan(o *orphan) error {
 	s, begun := r.a.scan(frameWork, o.at.frame(), r.a.trailer.summary), false
 	for {

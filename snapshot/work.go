@@ -8,11 +8,11 @@ import "github.com/hawserdb/hawser"
 // Work items hold the messages, effects, transactions and cuts of agents. They follow the items of
 // all agents, in archives whose [Header] has Work set.
 
-// Inbox records the last message number of an agent, and follows that agent's messages. An Inbox
-// with an empty name instead records the number above which the namespace's new inboxes start. It
-// follows the inboxes of all agents.
+// Inbox records the last message number of an agent. In an archive, it comes after that agent's
+// messages. An Inbox with an empty agent name instead records the number above which the
+// namespace's new inboxes start, and comes after the inboxes of all agents.
 type Inbox struct {
-	// ID.Name may be empty.
+	// ID is the agent. Its Name is empty in the item that describes a whole namespace.
 	ID hawser.AgentID
 	// Last is the highest message number ever assigned.
 	Last uint64

@@ -49,7 +49,7 @@ func packWork(t testing.TB, items ...Item) ([]byte, error) {
 func TestGolden_Work(t *testing.T) {
 	var items []Item
 	for _, item := range newSample().items {
-		if a, ok := item.(*Agent); ok && a.ID.Name == "crewman" { // too large to check in
+		if a, ok := item.(*Agent); ok && a.ID.Name == "crewman" { // this agent is too large to commit to git
 			break
 		}
 		items = append(items, item)

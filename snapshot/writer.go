@@ -32,7 +32,7 @@ type Writer struct {
 	item    []byte
 
 	order   orderChecker
-	section *sectionChecker // validates the current agent; nil before the first
+	section *sectionChecker // validates the current agent's items; nil before the first agent
 	deps    *dependencyTracker
 	indexed int   // estimated index entries that a reader needs for the current agent; see maxContents
 	entry   Entry // table entry of the current agent
@@ -136,7 +136,8 @@ func (w *Writer) record(item Item) error {
 		w.summary.Segments++
 		return w.index(segmentWeight)
 	case *Content:
-		// Data aliases a buffer that the next item overwrites.
+		// Clear the checker's reference to Data, which aliases a buffer that the next item
+		// overwrites.
 		w.section.content.Data = nil
 		w.deps.content(item)
 		w.summary.Contents++
@@ -180,7 +181,8 @@ func (w *Writer) beginAgent(agent *Agent) error {
 	return nil
 }
 
-// endSection finishes the cluster items or the current agent's section.
+// endSection finishes the current part of the file, which holds either the items that belong to no
+// agent or the items of one agent.
 func (w *Writer) endSection() error {
 	if w.section != nil {
 		if err := w.section.end(); err != nil {
@@ -207,7 +209,8 @@ func (w *Writer) endSection() error {
 	return nil
 }
 
-// release writes the header in its final format, and the frames that were held back.
+// release writes the output that was buffered until the archive's format number was known, after
+// updating the header in that buffer.
 func (w *Writer) release() error {
 	held := w.held
 	copy(held, encodeHeader(w.header))
@@ -254,7 +257,8 @@ func (w *Writer) Close() error {
 	return w.err
 }
 
-// beginWork finishes the agents' part of the file when the first work item arrives.
+// beginWork finishes the agents' part of the file when the first message, effect, transaction or
+// other work item arrives.
 func (w *Writer) beginWork(item Item) error {
 	if !w.header.Work {
 		return corruptItem("a %s item requires archive format %d", item.itemType(), workFormat)

@@ -17,7 +17,8 @@ import (
 // maxAnswer limits the size of a model's answer.
 const maxAnswer = 1 << 20
 
-// model returns the model at MODEL_URL, or the stand-in.
+// model returns a function that calls the model at MODEL_URL, or a simulated model if that variable
+// is not set.
 func model() func(ctx context.Context, key, question string) (string, error) {
 	address := os.Getenv("MODEL_URL")
 	if address == "" {

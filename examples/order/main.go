@@ -31,7 +31,8 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 )
 
-// The agents. The customer places orders, and the clerk asks the other three to decide each one.
+// These are the names of the agents. The customer places orders, and the clerk asks the book, the
+// stock and the payment agent to decide on each order.
 const (
 	customerName = "order/customer"
 	clerkName    = "order/clerk"

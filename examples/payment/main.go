@@ -57,7 +57,7 @@ func run(ctx context.Context, args []string) error {
 type bank struct {
 	mu       sync.Mutex
 	requests int               // guarded by mu
-	receipts map[string]string // by key; guarded by mu
+	receipts map[string]string // by idempotency key; guarded by mu
 }
 
 func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {

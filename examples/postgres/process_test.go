@@ -37,7 +37,7 @@ type role struct {
 	// The process serves Wallets. If Accounts is set, it instead moves money between Wallets and
 	// Accounts.
 	Wallets, Accounts []string
-	// Fault is injected once.
+	// Fault is the crash or freeze that the process suffers, once.
 	Fault fault
 	// Txn, if set, is a transaction that the process begins on the first wallet. The process kills
 	// itself just before the decision.
@@ -223,7 +223,7 @@ func (p *process) down() bool {
 	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
 	if err != nil {
-		return false // it is being reaped
+		return false // the process has exited and is being reaped
 	}
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	return strings.HasPrefix(rest, "T")

@@ -78,7 +78,7 @@ func TestReader_SurvivesKills(t *testing.T) {
 
 	frozen := owner(ctx, t, c, "")
 	stale := running[frozen]
-	freeze(t, stale, syscall.SIGSTOP) // only the runner stops; its script keeps running
+	freeze(t, stale, syscall.SIGSTOP) // only "hawser agent run" stops; the script that it started keeps running
 	owner(ctx, t, c, frozen)
 	refused := func(sign func() bool) {
 		for !sign() {

@@ -35,7 +35,8 @@ func TestState(t *testing.T) {
 			_, err = notes.Save(w.t.Context(), []byte(bad), client.Overwrite(), client.Force())
 			w.must(err)
 		}
-		// The last save of the killed process may have arrived after the restore above.
+		// The restart may begin one note later than expected, because the killed process's last
+		// save may have arrived after the test read the state.
 		if first := numbers(w.goesOn("after the damage", w.start()))[0]; first <= len(good.Notes) || first > len(good.Notes)+2 {
 			w.t.Errorf("it had %d notes, and goes on with note %d", len(good.Notes), first)
 		}

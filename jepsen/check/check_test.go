@@ -517,7 +517,8 @@ func hold(kind history.Kind, client int, number uint64) history.Op {
 	return history.Op{Kind: kind, Client: client, Epoch: number, Revision: 10 * number}
 }
 
-// ended returns an end event whose revision is halfway to the next grant.
+// ended returns the watch event for the end of the hold with the epoch number. Its revision is
+// 10*number+10.
 func ended(client int, number uint64, reason string) history.Op {
 	return history.Op{Kind: history.Ended, Client: client, Epoch: number, Revision: 10*number + 10, Reason: reason}
 }

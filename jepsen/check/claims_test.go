@@ -41,7 +41,8 @@ func TestFencing_HandedOver(t *testing.T) {
 		return op
 	}
 	released := at(1, 1, ended(-1, 1, "released"))
-	// A call at second 4 received revision 29, so the second grant came later.
+	// A call at second 4 saw revision 29, which proves that the grant at revision 30 happened after
+	// second 4.
 	early := at(4, 4, restore("x", 0))
 	early.Revision = 29
 	again := at(2, 3, func() history.Op { o := handOver("l"); o.Value = "h2"; return o }())
@@ -85,7 +86,8 @@ func TestFencing_Unclaimed(t *testing.T) {
 	owned := []history.Op{at(1, 1, grantTo("k", 1)), at(4, 4, ended(-1, 1, "unclaimed: u")), at(7, 7, grantTo("l", 3))}
 	released := slices.Clip(slices.Clone(owned))
 	released[1] = at(4, 4, ended(-1, 1, "released"))
-	// A call at second 6 received revision 29, so the second grant came later.
+	// A call at second 6 saw revision 29, which proves that the grant at revision 30 happened after
+	// second 6.
 	early := at(6, 6, restore("x", 0))
 	early.Revision = 29
 	open := at(5, 6, save("z", 0)) // the save has no revision, so the checker takes it from the node's final state

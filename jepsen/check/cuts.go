@@ -163,7 +163,7 @@ func (c *groupChecker) checkCut(op history.Op) {
 // checkDuplicates checks that every version comes from a save or a rollback, and that each of those created
 // at most one version.
 func (c *groupChecker) checkDuplicates(ops []history.Op) {
-	done := map[uint64]bool{} // revisions of rollbacks
+	done := map[uint64]bool{} // the revisions that rollbacks reported
 	var open []string         // values that rollbacks with unknown outcome may have restored; "" matches any value
 	for _, op := range ops {
 		if op.Kind != history.RollbackTo || op.Agent != c.name {

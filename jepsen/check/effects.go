@@ -79,7 +79,7 @@ type effect struct {
 	tries, paid []history.Op
 	// ends are the operations that received or recorded the effect's result.
 	ends []history.Op
-	// journal is the final read of the effect.
+	// journal is the read of the effect's journal entry at the end of the run.
 	journal *history.Op
 	// first is the time of the first attempt. begun is a time by which the effect had certainly
 	// started. ended is a time by which its result was certainly recorded.

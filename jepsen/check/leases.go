@@ -85,8 +85,8 @@ type leases struct {
 // term is a Raft term that clients observed.
 type term struct {
 	number uint64
-	// before is a time at which this term had not started yet: the send time of the last request
-	// that was answered in an earlier term.
+	// before is a time at which this Raft term had not started yet. It is the send time of the last
+	// request that was answered in an earlier term.
 	before time.Duration
 	// first is the time of the first response with this Raft term. seen is a time by which the term
 	// had certainly started. revision is a revision at or before which the term started.

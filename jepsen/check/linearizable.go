@@ -101,7 +101,7 @@ func (h head) step(op history.Op) (bool, head) {
 	case op.Conflict:
 		return !meets && op.Version == h.version, h
 	case op.Outcome == history.Unknown && !meets:
-		return true, h // the operation fails, and its response is lost
+		return true, h // the condition is not met, so the operation changes nothing, and its error was lost
 	case op.Kind == history.Delete:
 		return meets, head{last: h.last + 1}
 	case op.Outcome == history.Unknown:

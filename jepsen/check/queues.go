@@ -13,7 +13,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// These are the values of Reason in a [history.Step]. The first version of an agent has no cause.
+// These are the possible causes of a served agent's step, as recorded in the Reason of a
+// [history.Step]. The first version of an agent has no cause.
 const (
 	CauseWake    = "wake"
 	CauseMessage = "message"

@@ -68,7 +68,7 @@ func votes(ops []history.Op) map[staged]uint64 {
 type graph struct {
 	chains map[string]Chain
 	events []history.Op
-	of     map[string]int // event index by transaction
+	of     map[string]int // maps a transaction ID to its index in events
 	next   []map[int]string
 }
 

@@ -57,16 +57,19 @@ func Streams(ops []history.Op) Verdict {
 // page is the state of a reader that has applied some events of one stream.
 type page struct {
 	v *Verdict
-	// stored counts the chunks of each attempt. shown maps each step to the attempt that the page
-	// shows. committed maps each version to the attempt of the turn that it committed.
+	// stored counts the chunks that each attempt of a step has streamed. shown maps each step to
+	// the attempt whose chunks the reader currently displays. committed maps each version number to
+	// the attempt whose chunks that version's save committed.
 	stored    map[string]uint64
 	shown     map[string]string
 	committed map[uint64]string
-	// turn is the step of the open turn, or empty. epoch is the epoch of the newest chunk.
+	// turn is the step name of the turn that has streamed chunks and is not committed yet, or
+	// empty. epoch is the claim epoch under which the newest chunk was written.
 	turn   string
 	epoch  uint64
 	resets int
-	// withdrawn is the attempt of a named step that the previous event has reset, or empty.
+	// If the previous event reset a step other than a turn, withdrawnStep is the name of that step
+	// and withdrawn is the attempt that was discarded. Otherwise withdrawn is empty.
 	withdrawn, withdrawnStep string
 }
 
@@ -115,7 +118,8 @@ func (p *page) applyChunk(e history.Op, isTurn bool) {
 	}
 }
 
-// checkWrites compares the complete page with the agent's appends and saved turns.
+// checkWrites compares a reader's view after the whole stream with the appends and the saved turns
+// that the agent's owners recorded.
 func (p *page) checkWrites(ops []history.Op) {
 	for _, op := range ops {
 		if op.Kind == history.Turn {

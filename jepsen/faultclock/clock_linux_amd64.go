@@ -31,7 +31,7 @@ var code = []byte{
 // Clock is the wall clock of a process.
 type Clock struct {
 	pid    int
-	offset int64 // address of the offset in the process's memory
+	offset int64 // address of the clock offset in the process's memory
 }
 
 // Attach replaces clock_gettime in the process pid. It stops the process briefly and then resumes it,
@@ -68,8 +68,8 @@ func Attach(pid int) (*Clock, error) {
 	return nil, fmt.Errorf("cannot patch the clock of process %d: it is always being read", pid)
 }
 
-// install stops the process and writes the code. It returns false without writing if a thread is
-// still running or is inside the function.
+// install stops the process and overwrites its clock_gettime function with the replacement code. It
+// returns false without writing if a thread is still running or is inside clock_gettime.
 func install(pid int, memory *os.File, at, size int64) (done bool, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return false, err

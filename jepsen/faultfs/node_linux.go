@@ -189,7 +189,7 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 	return &directory{stream: h.(stream), node: n}, flags, 0
 }
 
-// stream is an open directory of the loopback file system.
+// stream is the handle that go-fuse's loopback file system returns for an open directory.
 type stream interface {
 	fs.FileReaddirenter
 	fs.FileReleasedirer

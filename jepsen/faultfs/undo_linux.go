@@ -23,7 +23,7 @@ const sectorSize = 512
 type change struct {
 	at       int64
 	old, new []byte
-	// oldSize and newSize are the length of the file before and after.
+	// oldSize and newSize are the length of the file before and after the change.
 	oldSize, newSize int64
 	number           uint64
 	// promised is true if a sync falsely reported the change as durable, because the file matches
@@ -149,8 +149,8 @@ func (v *undoLog) syncedDir(inode, upTo uint64) {
 	}
 }
 
-// forget drops the changes of files that are about to be removed permanently, because their inodes
-// will be reused.
+// forget drops the undo records of the files at or below the path kept. Those files are about to be
+// removed permanently, and their inodes will be reused.
 func (v *undoLog) forget(kept string) {
 	_ = filepath.WalkDir(kept, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {

@@ -119,7 +119,7 @@ func (a *Agent) SaveDelta(ctx context.Context, base, state []byte, expect uint64
 		return v, err
 	}
 	delete(r.header, "Content-Type")
-	r.body, r.sent = state, 1 // keep the key, because an earlier attempt may have been executed
+	r.body, r.sent = state, 1 // keep the idempotency key, because an earlier attempt may have been executed
 	return a.write(ctx, r)
 }
 

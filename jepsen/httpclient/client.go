@@ -59,7 +59,7 @@ type request struct {
 	body         []byte
 	wait         time.Duration // how long the node may hold the request
 	sent         int           // the number of earlier attempts that sent this write with a different body
-	// once is true if the request has no key, so a retry would execute it again.
+	// once is true if the request has no idempotency key, so a retry would execute it again.
 	once bool
 }
 

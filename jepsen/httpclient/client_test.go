@@ -28,7 +28,7 @@ func TestClient_NodeDiesWithARequest(t *testing.T) {
 	defer node.Close()
 	c := New("i", "", []string{strings.TrimPrefix(node.URL, "http://")})
 	defer c.Close()
-	if _, err := c.do(t.Context(), request{method: http.MethodGet, path: "state/a"}); err != nil { // leaves a connection to reuse
+	if _, err := c.do(t.Context(), request{method: http.MethodGet, path: "state/a"}); err != nil { // this request opens a connection that the save reuses
 		t.Fatal(err)
 	}
 	save := func(limit time.Duration) error {

@@ -24,8 +24,9 @@ const (
 	// stalled for ten seconds. narrowFor is longer than that, to test that a node does not exit
 	// when its writes are only slow.
 	narrowFor = 15 * time.Second
-	// followed is the number of log entries that a node must receive over a throttled link, and
-	// followsWithin is the time limit. The number is a few times the size of a Raft batch.
+	// followsWithin is the time limit for a node to receive a number of log entries over a
+	// throttled link. The constant followed gives that number, which is a few times the size of a
+	// Raft batch.
 	followsWithin = 40 * time.Second
 	followed      = 64
 )

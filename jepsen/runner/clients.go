@@ -88,9 +88,9 @@ func (t *Runner) prepare(ctx context.Context) error {
 	return nil
 }
 
-// Member returns the ID and the endpoints of a client of the workload with index i. Every third
-// client has a single endpoint. The other clients list all nodes, plus [Runner.ForeignNode] at a
-// varying position.
+// Member returns the ID and the endpoints of one client of a workload. i is the index of the
+// workload, and turn is the index of the client. Every third client has a single endpoint. The
+// other clients list all nodes, plus [Runner.ForeignNode] at a varying position.
 func (t *Runner) Member(i, turn int) (id int, endpoints []string) {
 	endpoints = t.endpoints()
 	switch {

@@ -105,7 +105,8 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 	if err != nil {
 		return err
 	}
-	// Always build the same set of mutants, so that the build is cached.
+	// Always compile in every planted bug that the simulator supports, whichever ones were
+	// requested, so that the build is cached.
 	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return unsupported(m) != "" }))
 	if err != nil {
 		return err

@@ -67,7 +67,7 @@ func describe(out io.Writer, o outcome) {
 // shrinker searches for a smaller plan that fails in the same way.
 type shrinker struct {
 	run      runFunc
-	left     int // remaining runs
+	left     int // number of simulations that the search may still run
 	smallest outcome
 	err      error
 }

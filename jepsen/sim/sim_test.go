@@ -161,7 +161,7 @@ func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 	}
 }
 
-// Claim: a failure that never recurs is still reported.
+// Claim: a failed simulation is reported even if every rerun passes.
 func TestExplore_StaysRed(t *testing.T) {
 	calls := 0
 	run := func(_ context.Context, p world.Plan) (outcome, error) {

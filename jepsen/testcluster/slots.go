@@ -33,7 +33,7 @@ type Damage struct{ Begin, End time.Time }
 type slot struct {
 	// id is the ID of the last known voter at this node index.
 	id string
-	// empty is true if no node should run at this index.
+	// empty is true if no node should run at this position in the cluster's list of nodes.
 	empty bool
 	// removed is true if the node has been, or is being, removed from the cluster.
 	removed bool

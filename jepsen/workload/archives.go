@@ -35,7 +35,8 @@ type Archives struct {
 	agents []string
 	values map[hawser.Hash]string
 	made   map[string]map[string]check.Chain
-	// chains describes the archives in made that [Archives.AddChain] has added.
+	// chains has one operation for each incremental backup whose contents [Archives.AddChain] has
+	// added to the map made.
 	chains []history.Op
 }
 

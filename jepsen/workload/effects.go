@@ -212,7 +212,7 @@ func setResult(op *history.Op, result []byte, err error) {
 		op.Outcome, op.Value = history.OK, string(result)
 	case errors.Is(err, hawser.ErrEffectFailed):
 		op.Outcome, op.Value = history.OK, check.FailedEnd
-	case op.Key != "": // the effect ran, and its result may be recorded
+	case op.Key != "": // the effect ran, and its result may or may not have been recorded
 		op.Outcome, op.Error = history.Unknown, err.Error()
 	default:
 		op.Outcome, op.Error = outcome(err)

@@ -16,7 +16,8 @@ import (
 	"github.com/hawserdb/hawser/jepsen/httpclient"
 )
 
-// OverHTTP is a workload with clients that use the HTTP API, on the same agents as the others.
+// OverHTTP is a workload that also has clients of the HTTP API. They use the same agents as the
+// workload's gRPC clients.
 type OverHTTP interface {
 	Workload
 

@@ -29,8 +29,8 @@ type Messages struct {
 }
 
 const (
-	// stageAgents is the number of agents per stage. Clients claim the last one, and write to the
-	// others without a claim.
+	// stageAgents is the number of agents in each stage of the message pipeline. Clients claim the
+	// last agent of a stage, and write to the others without a claim.
 	stageAgents = 3
 	// longInbox is the approximate max number of pending messages.
 	longInbox = 50

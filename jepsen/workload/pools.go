@@ -22,8 +22,8 @@ import (
 type Pools struct{ recorder *history.Recorder }
 
 const (
-	// pooled is the number of agents. It exceeds poolWant, the max number of agents that a client
-	// requests at once.
+	// pooled is the number of agents in the pools workload. It exceeds poolWant, the max number of
+	// agents that a client tries to claim in one call.
 	pooled   = 9
 	poolWant = 4
 )

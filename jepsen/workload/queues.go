@@ -132,7 +132,7 @@ func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurr
 	return agent.Serve(ctx, conn, s, func(ctx context.Context, t *agent.Turn[job]) error {
 		claim := t.Claim()
 		name := claim.Agent().ID().Name
-		if t.Version() == claim.Head().Number { // record one ownership per claim
+		if t.Version() == claim.Head().Number { // record the ownership only in the claim's first step
 			defer own(ctx, q.recorder, id, name, claim)()
 		}
 		if err := stepOf(ctx, name, t); err != nil {
@@ -148,7 +148,8 @@ func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurr
 	})
 }
 
-// stepOf runs one step of a job, a child or a shared agent. The labels of its save describe the step.
+// stepOf runs one step of any agent of the queues workload: a job, a job's child, or an agent that
+// all clients send to. It records the step's cause and messages in the labels of the save.
 func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 	if t.Woke() {
 		if t.With(client.Label(labelCause, check.CauseWake)); t.State.IsStarted {
@@ -170,7 +171,7 @@ func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 	}
 	t.With(client.Label(labelConsumed, string(m.Payload)))
 	switch parent, _, isChild := strings.Cut(name, "/child-"); {
-	case isChild: // a child does not finish, so that a second start would leave a trace
+	case isChild: // a child never finishes, so that a duplicate start message would create a visible version
 		reply := "reply-of-" + name
 		t.Send(parent, []byte(reply))
 		t.With(client.Label(labelRecipients, parent), client.Label(labelSent, reply))

@@ -91,7 +91,7 @@ type keepAliveStream struct {
 
 	mu    sync.Mutex
 	sent  time.Duration
-	asked []byte // the packed lease IDs
+	asked []byte // the concatenated IDs of the leases in the last request
 }
 
 // SendMsg implements grpc.ClientStream.

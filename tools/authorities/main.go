@@ -30,7 +30,7 @@ func write(w io.Writer) error {
 	}
 	for root := range bundle.Roots() {
 		if root.Constraint != nil {
-			continue // trusted only up to a date, which a PEM file cannot express
+			continue // this authority is trusted only up to a date, which a PEM file cannot express
 		}
 		if err := pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate}); err != nil {
 			return err

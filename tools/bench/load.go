@@ -30,7 +30,8 @@ type result struct {
 	Seconds   float64 `json:"seconds"`
 	PerSecond float64 `json:"per_second"`
 	loadgen.Times
-	// Per call: the CPU time of all nodes and of the client, and the bytes that the nodes wrote.
+	// NodesCPU and ClientCPU are the CPU time per call of all nodes and of the client. Written is
+	// the number of bytes per call that the nodes wrote.
 	NodesCPU  float64 `json:"nodes_cpu_us"`
 	ClientCPU float64 `json:"client_cpu_us"`
 	Written   float64 `json:"written_bytes"`
@@ -63,7 +64,7 @@ func measure(ctx context.Context, st store, w workload, o options) (result, erro
 			}
 		}
 	}
-	runtime.GC() // do not charge this system for earlier garbage
+	runtime.GC() // collect earlier garbage now, so that it does not count toward this measurement
 	before, err := usageOf(st.processes(), o.tracer)
 	if err != nil {
 		return result{}, err

@@ -112,7 +112,7 @@ func serveNATS(args []string) error {
 	}
 	node, err := server.NewServer(&server.Options{
 		ServerName: args[0], Host: "127.0.0.1", Port: port, NoSigs: true, MaxPayload: maxState,
-		JetStream: true, StoreDir: args[1], SyncAlways: true, // "sync_interval: always"
+		JetStream: true, StoreDir: args[1], SyncAlways: true, // SyncAlways is the NATS setting "sync_interval: always"
 		Cluster: server.ClusterOpts{Name: "bench", Host: "127.0.0.1", Port: clusterPort},
 		Routes:  server.RoutesFromStr(args[4]),
 	})

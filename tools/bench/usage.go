@@ -17,7 +17,7 @@ import (
 
 // usage holds the CPU time, written bytes and fsyncs of processes since their start.
 type usage struct {
-	nodes, client time.Duration // CPU time
+	nodes, client time.Duration // CPU time of all nodes and of the client
 	written       int64         // bytes that the nodes wrote to disk
 	fsyncs        int64         // fsync calls of the nodes; counted only if the nodes run under strace
 }

@@ -98,7 +98,8 @@ func pairs(st store, clients int) job {
 const (
 	historyCount = 9
 	historySteps = 60
-	// historySaves is the approximate total number of saves, and stepsAtMost is the max per agent.
+	// historySaves is the approximate total number of saves in a workload that replays agent
+	// histories. stepsAtMost is the max number of saves per agent.
 	historySaves = 768
 	stepsAtMost  = 40
 )

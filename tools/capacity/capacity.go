@@ -28,7 +28,8 @@ type machine struct {
 	disk  float64 // write bandwidth in bytes per second
 }
 
-// save describes a save by the bytes that it sends.
+// save describes a save in the capacity model. Its only property is the number of bytes that it
+// sends.
 type save struct{ bytes float64 }
 
 // cpuTime returns the CPU time of s on the leader and on each other node.

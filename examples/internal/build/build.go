@@ -12,7 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Program builds a package and returns the path of the program. It marks the test as medium.
+// Program builds a package and returns the path of the program. It skips the test under go test
+// -short.
 func Program(t testing.TB, pkg string) string {
 	t.Helper()
 	testutil.Medium(t)

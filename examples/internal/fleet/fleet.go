@@ -40,7 +40,7 @@ type Fleet struct {
 	Endpoints string
 	// URLs are the nodes' HTTP addresses, separated by commas.
 	URLs string
-	// Nodes can be killed and started again.
+	// Nodes controls the node processes, so that a test can kill and restart them.
 	Nodes *localcluster.Cluster
 }
 

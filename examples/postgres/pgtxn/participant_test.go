@@ -261,8 +261,9 @@ func TestParticipant_PreparesNothingOfWhatFails(t *testing.T) {
 	f.wants(t, 0, self.name("t", self.epoch).String())
 }
 
-// Claim: recovery finishes the agent's decided or void transactions of this generation, reports
-// those in doubt, and touches nothing else.
+// Claim: recovery finishes the agent's prepared transactions from the cluster's current generation
+// if they are decided or can no longer commit. It reports those whose outcome cannot be determined,
+// and touches nothing else.
 func TestRecover_FinishesWhatIsLeftOver(t *testing.T) {
 	f := prepareDatabase(t)
 	elsewhere, past := self, self

@@ -119,7 +119,7 @@ func (p *Participant) fate(ctx context.Context, id hawser.PreparedID) (fate, err
 	t, err := p.ask(ctx, id)
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
-		return toRollBack, nil // if the agent's vote had counted, the cluster would have a record of the transaction
+		return toRollBack, nil // roll back, because the cluster would know the transaction if it had accepted the agent's vote
 	case errors.Is(err, hawser.ErrWrongGeneration):
 		return inDoubt, nil
 	case err != nil:

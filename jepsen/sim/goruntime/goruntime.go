@@ -27,7 +27,7 @@ var hooks struct {
 	now    func() int64
 }
 
-//nolint:unused // the patched runtime calls it at startup
+//nolint:unused // the patched Go runtime calls this function at startup
 func offer(seed func(uint64), join func(unsafe.Pointer), resume func(), now func() int64) {
 	hooks.seed, hooks.join, hooks.resume, hooks.now = seed, join, resume, now
 }

@@ -24,7 +24,7 @@ import (
 const (
 	// bucketLatency is the duration of a write to the bucket, so that faults hit backups in progress.
 	bucketLatency = 50 * time.Millisecond
-	// checkedChains is the number of increments that a run restores.
+	// checkedChains is the number of incremental backups that a run restores.
 	checkedChains = 6
 )
 
@@ -53,8 +53,9 @@ func (w *world) backupOf(p *process) cluster.Backup {
 	return cluster.Backup{To: bucketClient{&w.bucket, p.killed}, Every: 10 * time.Second, Keep: 30 * time.Second, IncrementalEvery: time.Second}
 }
 
-// checkChains restores the newest increment and some random ones. Each must restore, unless all
-// archives before it have expired. The workload then compares the states with the cluster's.
+// checkChains restores the newest incremental backup and some random ones. Each restore must
+// succeed, unless all full backups before it have expired. The archives workload then compares the
+// restored states with the cluster's.
 func (w *world) checkChains(ctx context.Context) error {
 	w.bucket.mu.Lock()
 	place := bucketClient{bucket: &bucket{files: maps.Clone(w.bucket.files)}}
@@ -97,7 +98,8 @@ type bucketClient struct {
 // String implements backupstore.Place.
 func (bucketClient) String() string { return "the bucket" }
 
-// change calls f with the files after a delay, unless the process is killed first.
+// change calls f with the files of the backup bucket after a simulated write latency. It fails
+// instead if the process was killed in the meantime.
 func (c bucketClient) change(f func(map[string][]byte)) error {
 	time.Sleep(bucketLatency)
 	select {
@@ -146,7 +148,8 @@ func (c bucketClient) Remove(_ context.Context, f backupstore.File) error {
 	return c.change(func(files map[string][]byte) { delete(files, f.Name) })
 }
 
-// bucketUpload is invisible until it is committed, so two nodes may write at once.
+// bucketUpload is a file that is being written to the backup bucket. It is invisible until it is
+// committed, so two nodes may write at once.
 type bucketUpload struct {
 	bytes.Buffer
 	client bucketClient

@@ -80,7 +80,8 @@ func (h *injection) transfers(ctx context.Context) {
 	})
 }
 
-// operate calls do with an administrator's connection, and reports an error as a finding.
+// operate calls do with an administrator's connection. It records any error as a failure of the
+// simulated run.
 func (h *injection) operate(do func(*client.Cluster) error) {
 	conn, err := h.trial.Dial()
 	if err == nil {

@@ -22,7 +22,7 @@ const saver = new HawserSaver(); // $HAWSER_URL, or the node on this machine
 const agent = graph.compile({ checkpointer: saver });
 const config = { configurable: { thread_id: "interview" } };
 
-// The next worker waits here.
+// A second worker waits in this call while the first one owns the thread.
 const { messages } = await saver.own("interview", async (signal) => {
   const isUnfinished = (await agent.getState(config)).tasks.length > 0;
   return agent.invoke(isUnfinished ? null : { messages: [] }, { ...config, signal, durability: "sync" });

@@ -7,7 +7,7 @@ import { type Agent, type Hawser, hasCode, type Version } from "hawserdb";
 import { type Unpacked, unpack } from "./record.js";
 
 export const idLabel = "checkpoint"; // the label that holds the id of the checkpoint stored in a version
-const emptiedLabel = "emptied"; // the label of a version by which a rollback of a thread has emptied a subgraph
+const emptiedLabel = "emptied"; // marks a version that a thread's rollback saved to remove all checkpoints of a subgraph
 const restoredLabel = "hawser.archive"; // the label of a version that was restored from an archive
 const ahead = 32; // how many checkpoints a listing reads ahead to sort them by id
 export const batch = 16; // max concurrent requests

@@ -112,7 +112,8 @@ function isSame(a: Write, b: Write): boolean {
 type Part = (string | number | number[])[];
 
 /**
- * Encodes a record as a state. Parts have a stable order, so that deltas between states are small.
+ * Encodes a checkpoint and its writes as an agent's state. The values are written in a stable
+ * order, so that deltas between states are small.
  */
 export function pack({ place, record, newest, last }: Unpacked): Uint8Array {
   const parts: Part[] = [];

@@ -12,18 +12,20 @@ import type { ThreadLog } from "./thread-log.js";
 
 const defaultName = "LangGraph"; // the name of a graph that was compiled without one
 const retryPause = 1000; // ms between attempts to record the end of a run during an outage
-const maxRetries = 25; // the process's lease outlasts these attempts
+const maxRetries = 25; // max retries to record a run's end; the process's lease stays open for longer than they take
 
 /** A compiled graph, or an agent that wraps one. */
 export interface Graph {
   name?: string | undefined;
   // biome-ignore lint/suspicious/noExplicitAny: the types of the input and the config depend on the graph
   invoke(input: any, config?: any): Promise<unknown>;
-  // biome-ignore lint/suspicious/noExplicitAny: as above
+  // biome-ignore lint/suspicious/noExplicitAny: the type of the config depends on the graph
   withConfig(config: any): unknown;
 }
 
-/** Returns the compiled graph inside an agent of LangChain, or the argument. */
+/**
+ * Returns the compiled graph that a LangChain agent wraps. Returns `graph` itself if it wraps none.
+ */
 export function compiledOf(graph: Graph): { name?: string | undefined; channels?: object } {
   return (graph as { graph?: Graph }).graph ?? graph;
 }
@@ -37,7 +39,10 @@ export function topicOf(graph: Graph): string {
 /** A run of a root graph. It keeps a lease in the thread's labels while it is in progress. */
 export class Run implements Active {
   isSuperseded = false;
-  /** For a takeover: its number, and the checkpoint at which it began. */
+  /**
+   * Set if this run resumes a crashed thread. `count` is the number of takeovers at the checkpoint
+   * `at`, including this one.
+   */
   resumed: { count: number; at: string } | undefined;
   /** Called when the run has ended. */
   onEnd: (() => void) | undefined;
@@ -55,7 +60,10 @@ export class Run implements Active {
     this.#topic = topic;
   }
 
-  /** Registers the run, and reports whether it has a lease. */
+  /**
+   * Adds this run to the runs in progress on its thread. Returns false without adding it if no
+   * lease is available.
+   */
   async begin(lease: ProcessLease | string): Promise<boolean> {
     if (typeof lease === "string") this.#term = { lease, left: Number.POSITIVE_INFINITY };
     else {
@@ -70,7 +78,8 @@ export class Run implements Active {
   }
 
   readonly #onNewTerm = (): void => {
-    if (this.isInDoubt && !this.isSuperseded) this.#log.relabel().catch(() => {}); // on failure, the run's next save does the same
+    // Ignore a failure, because the run's next save also updates the labels.
+    if (this.isInDoubt && !this.isSuperseded) this.#log.relabel().catch(() => {});
   };
 
   get isInDoubt(): boolean {
@@ -124,7 +133,10 @@ export class Run implements Active {
   }
 }
 
-/** Starts following the run on a thread. `startsWithoutSave` is set if a node may run before the first save. */
+/**
+ * Starts tracking a run on a thread. `startsWithoutSave` is true if a node of the graph may run
+ * before the run saves its first checkpoint.
+ */
 export type Begin = (thread: unknown, startsWithoutSave: boolean) => Promise<Run | undefined>;
 
 /** Receives the starts and the ends of a graph's runs. */
@@ -135,7 +147,10 @@ export class RunHandler extends BaseCallbackHandler {
   readonly #begin: Begin;
   readonly #runs: Map<string, Run | undefined>;
 
-  /** All handlers of a saver share `runs`, so that a graph with several handlers has one `Run`. */
+  /**
+   * All callback handlers of one checkpointer share the map `runs`, so that a graph with several
+   * handlers gets only one `Run` object for each run.
+   */
   constructor(runs: Map<string, Run | undefined>, begin: Begin) {
     super();
     this.#runs = runs;
@@ -165,7 +180,8 @@ export class RunHandler extends BaseCallbackHandler {
   }
 
   override async handleChainEnd(_outputs: unknown, id: string): Promise<void> {
-    await this.#runs.get(id)?.end("waiting"); // the last checkpoint of a finished run has already replaced the lease
+    // "waiting" is not saved for a finished run, whose last checkpoint has already set the status.
+    await this.#runs.get(id)?.end("waiting");
   }
 
   override async handleChainError(_error: unknown, id: string): Promise<void> {

@@ -77,7 +77,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   readonly #cipher: Cipher | undefined;
   readonly #logs: Recent<ThreadLog>;
   readonly #threads: Threads;
-  readonly #runs = new Map<string, Run | undefined>(); // by LangChain's run id
+  readonly #runs = new Map<string, Run | undefined>(); // the tracked runs, by LangChain's run id
 
   constructor(options: HawserSaverOptions = {}) {
     super(options.serde);
@@ -172,7 +172,8 @@ export class HawserSaver extends BaseCheckpointSaver {
     const log = await this.#log(place);
     if (!place.ns && "control" in config) {
       if (log.takeover && !log.takeover.run) await log.takeover.begin();
-      if (!log.status.active) log.status.stop = undefined; // the status of a tracked run does not apply to an untracked one
+      // An untracked run must not inherit the final status of an earlier tracked run.
+      if (!log.status.active) log.status.stop = undefined;
       const { signal } = config as RunnableConfig;
       if (signal) [...log.status.runs].some((run) => run.follow(signal));
     }
@@ -598,7 +599,7 @@ function historiesOf(
     if (!before || channels.has(name)) continue;
     const seed = before.channels.get(name)?.value;
     const past: History | undefined = seed ? { seed, writes: [] } : before.histories.get(name);
-    if (!past && before.parent) continue; // the parent was saved without a history for this channel
+    if (!past && before.parent) continue; // the parent checkpoint has neither a value nor a history for this channel
     const writes = before.writes.filter(({ channel }) => channel === name);
     histories.set(name, { seed: past?.seed, writes: [...(past?.writes ?? []), ...writes] });
   }

@@ -17,7 +17,7 @@ export type Labels = { [label: string]: string };
 /** How a run has ended. */
 export type Outcome = "done" | "waiting" | "failed" | "cancelled";
 
-/** A run in progress, as far as the labels depend on it. */
+/** The parts of a run in progress that determine the status labels of its thread. */
 export interface Active {
   /** Whether the run's lease may have ended since its last save. */
   readonly isInDoubt: boolean;
@@ -27,16 +27,25 @@ export interface Active {
   labels(newest: string): Labels;
   /** Records that no other process has taken over the thread so far. */
   confirm(): void;
-  /** Ends the run when the signal aborts, unless the run already follows a signal. */
+  /**
+   * Makes the run end when `signal` aborts, unless the run already has a signal. Returns whether
+   * `signal` is the run's signal.
+   */
   follow(signal: AbortSignal): boolean;
 }
 
 /** The runs of this process on one thread. The status describes the thread's newest checkpoint. */
 export class ThreadStatus {
   readonly runs = new Set<Active>();
-  /** The lease that this process may have left in the labels of the newest version. */
+  /**
+   * The id of this process's lease, if the labels of the thread's newest version may still contain
+   * it, or "".
+   */
   lease = "";
-  /** The checkpoint at which the runs have stopped, and the labels to use while it is the newest. */
+  /**
+   * The checkpoint at which this process's runs on the thread have stopped, and the status labels
+   * to save while that checkpoint is the newest.
+   */
   stop: { id: string; labels: Labels } | undefined;
 
   /** The newest run that is in progress. */
@@ -44,7 +53,9 @@ export class ThreadStatus {
     return [...this.runs].findLast((run) => !run.isSuperseded);
   }
 
-  /** Whether another process has taken over all runs. */
+  /**
+   * Whether another process has taken over the thread from every run that this process has on it.
+   */
   get isSuperseded(): boolean {
     return this.runs.size > 0 && !this.active;
   }
@@ -54,7 +65,10 @@ export class ThreadStatus {
     return [...this.runs].some((run) => run.isInDoubt);
   }
 
-  /** Returns the labels for the next version, in which `newest` is the newest checkpoint. */
+  /**
+   * Returns the status labels for the thread's next version. `newest` is the id of the newest
+   * checkpoint in that version.
+   */
   labels(newest: string): Labels {
     if (this.stop?.id === newest) return this.stop.labels;
     const labels = this.active?.labels(newest) ?? {};
@@ -62,18 +76,27 @@ export class ThreadStatus {
     return labels;
   }
 
-  /** Keeps the status of a cancelled run for a checkpoint that the run had already queued. */
+  /**
+   * Carries the status "cancelled" over from the checkpoint `parent` to its child `id`. A cancelled
+   * run may still save a checkpoint that it had already queued.
+   */
   advance(parent: string, id: string): void {
     if (this.stop?.id === parent && this.stop.labels.status === "cancelled") this.stop.id = id;
   }
 
-  /** Records that the newest version has the labels from `labels`. */
+  /**
+   * Records that this process has saved a version with these labels, which proves that no other
+   * process has taken over.
+   */
   onSaved(labels: Labels): void {
     this.lease = labels[leaseLabel] ?? "";
     for (const run of this.runs) run.confirm();
   }
 
-  /** Records a save of another process, which may have taken over each run that has lost its lease. */
+  /**
+   * Records that another process has saved the thread. Each local run that may have lost its lease
+   * now counts as taken over by that process.
+   */
   onForeignSave(): void {
     for (const run of this.runs) run.isSuperseded ||= run.isInDoubt;
   }

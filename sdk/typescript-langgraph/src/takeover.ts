@@ -14,7 +14,7 @@ import { crashedLabel, leaseLabel, type Outcome, resumesLabel } from "./status.j
 import type { ThreadLog } from "./thread-log.js";
 
 const maxResumes = 3; // takeovers at one checkpoint after which a thread is no longer resumed
-const maxTopics = 64; // per claim call
+const maxTopics = 64; // max queue topics that one claim request names
 const retry = 5000; // ms after which a thread is offered again that this process could not resume
 const longPoll = 20_000;
 const pause = 1000; // ms before a failed claim call is repeated
@@ -49,7 +49,7 @@ export class Takeover {
   readonly resumes: number;
   /** The thread's config, if the thread must be resumed. */
   config: RunnableConfig | undefined;
-  /** The channels that start the next nodes. */
+  /** The LangGraph channels that trigger the nodes that run next when the thread resumes. */
   channels: string[] = [];
   /** The run that resumes the thread, once it has started. */
   run: Run | undefined;
@@ -62,11 +62,15 @@ export class Takeover {
     this.resumes = Number(claim.version.labels[resumesLabel]) || 0;
   }
 
-  /** Makes the saver write under the claim, and sets `config` if the thread must be resumed. */
+  /**
+   * Makes the checkpointer write the thread under this takeover's claim, and sets `config` if the
+   * thread must be resumed.
+   */
   async open(): Promise<void> {
     const { own, version } = this.claim;
     const log = version.content_type === contentType && version.labels[leaseLabel] ? this.#threads.logOf(own.name) : undefined;
-    if (!log || log.status.active || log.takeover) return; // with an active run, this process was only paused
+    // If a run is still active here, this process was only paused and did not crash.
+    if (!log || log.status.active || log.takeover) return;
     this.#log = log;
     await log.takeOver(this, own);
     const record = await log.read("");
@@ -84,7 +88,10 @@ export class Takeover {
     this.channels = [...record.channels.keys()].filter((name) => name.startsWith("branch:to:"));
   }
 
-  /** Counts the attempt before any node runs. The save also stops a former process that was only paused. */
+  /**
+   * Starts the run that resumes the thread. It saves the new count of takeovers before any graph
+   * node runs. That save also stops the previous process if it was only paused.
+   */
   async begin(): Promise<Run> {
     const log = this.#log as ThreadLog;
     const { own, version } = this.claim;
@@ -96,7 +103,10 @@ export class Takeover {
     return run;
   }
 
-  /** Ends the run, and makes the saver write without the claim again. */
+  /**
+   * Ends the run that resumed the thread, and makes the checkpointer stop writing under this
+   * takeover's claim.
+   */
   async detach(outcome: Outcome = "waiting"): Promise<void> {
     const log = this.#log;
     this.#log = undefined;
@@ -181,7 +191,8 @@ export async function resume(threads: Threads, graph: Graph, options: ResumeOpti
         const count = concurrency - running.size;
         for (const claim of await claimTopics(hawser, { prefix, topics: [topicOf(graph)], count, ttl, wait: longPoll, signal })) {
           const takeover = new Takeover(threads, claim);
-          // Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
+          // Threads that were taken over before are resumed one at a time. Otherwise a thread that
+          // kills its process would use up the limited takeovers of the threads that run beside it.
           if (takeover.resumes > 0) alone = alone.then(() => takeOver(takeover));
           const done: Promise<void> = (takeover.resumes > 0 ? alone : takeOver(takeover)).finally(() => running.delete(done));
           running.add(done);

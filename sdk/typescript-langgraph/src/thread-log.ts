@@ -80,7 +80,10 @@ export class ThreadLog extends Remembered {
     return this.isOwned ? leaseOf(this.#agent as Owned) : "";
   }
 
-  /** Writes under the claim of a takeover, or without a claim again. */
+  /**
+   * Makes later writes use the claim of `takeover`. With `undefined`, later writes use no claim
+   * again.
+   */
   async takeOver(takeover: Takeover | undefined, own = this.#unclaimed): Promise<void> {
     const before = this.takeover?.claim.own;
     this.takeover = takeover;
@@ -89,9 +92,9 @@ export class ThreadLog extends Remembered {
   }
 
   /**
-   * Saves the newest checkpoint again with the current status, and reports whether it was saved.
-   * Nothing is saved if another process saves first, if `at` is not 0 or the newest version, or if
-   * the newest version has the status `unless`.
+   * Saves the newest checkpoint again with the current status labels, and reports whether it was
+   * saved. Nothing is saved if another process saves first, if `at` is neither 0 nor the number of
+   * the newest version, or if the newest version has the status `unless`.
    */
   relabel(at = 0, unless?: string): Promise<boolean> {
     return this.inTurn(async () => {
@@ -114,7 +117,10 @@ export class ThreadLog extends Remembered {
     }
   }
 
-  /** Replaces this process's lease in the labels of the newest version, unless another run has started. */
+  /**
+   * Saves the newest checkpoint again with `labels` in place of the label that names this process's
+   * lease. It does nothing if the thread no longer has that label, or if another run has started.
+   */
   replaceLease(labels: Labels): Promise<void> {
     return this.inTurn(async () => {
       if (!this.status.lease) return;
@@ -134,7 +140,10 @@ export class ThreadLog extends Remembered {
     }
   }
 
-  /** Throws the error that a write to this object's agent would get because of another owner. */
+  /**
+   * Throws if another process owns or has taken over the thread, with the error that a write would
+   * get.
+   */
   async #checkOwner(): Promise<void> {
     if (this.status.isInDoubt) await this.inTurn(() => this.#refresh());
     this.#checkSuperseded();
@@ -206,7 +215,9 @@ export class ThreadLog extends Remembered {
       if (record) await this.#save(record);
     } catch (error) {
       if (!hasCode(error, "conflict")) throw error;
-      this.#isKnown = this.#isCovered = false; // another process has saved since, and that process now saves the newest checkpoint again
+      // Another process has saved since, and is now responsible for saving the newest checkpoint
+      // again.
+      this.#isKnown = this.#isCovered = false;
     }
   }
 
@@ -339,8 +350,8 @@ export class ThreadLog extends Remembered {
   }
 
   /**
-   * Removes each record that has a version for which `isGone` is true. A thread with no records
-   * left is deleted.
+   * Removes each checkpoint, with its writes, that is stored in a version for which `isGone` is
+   * true. A thread with nothing left is deleted.
    */
   async remove(isGone: (version: Version) => boolean): Promise<void> {
     await this.inTurn(() => this.#asOwner(() => this.#remove(isGone)));
@@ -409,7 +420,8 @@ export class ThreadLog extends Remembered {
 
   /** Owns the agent while `work` runs. */
   async own<T>(work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
-    // Waiting for the claim of a takeover would deadlock the loop that resumes the thread.
+    // If this process has already claimed the thread to resume it, run under that claim. Waiting
+    // for a second claim would deadlock the loop that resumes the thread.
     if (this.takeover?.config && !this.takeover.run) return work(this.takeover.claim.own.signal);
     this.users++;
     try {

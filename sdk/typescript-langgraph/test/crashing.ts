@@ -14,7 +14,10 @@ const State = Annotation.Root({ rounds: Annotation<number> });
 
 export const at = (thread_id: string) => ({ configurable: { thread_id }, durability: "sync" as const });
 
-/** Returns a graph whose nodes append their names to a file. The subagent kills the process for the thread `dies`. */
+/**
+ * Returns a graph whose nodes append their names to a file. Its subagent kills the process when it
+ * runs in the thread whose id is `dies`.
+ */
 export function supervisor(saver: HawserSaver, folder: string, dies = "", interruptBefore: "send"[] = []) {
   const node = (name: string) => (state: typeof State.State, config: RunnableConfig) => {
     const thread = config.configurable?.thread_id;
@@ -42,7 +45,8 @@ export function supervisor(saver: HawserSaver, folder: string, dies = "", interr
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const [url, prefix, folder, mode] = process.argv.slice(2) as [string, string, string, string];
-  const ttl = mode === "resume" ? 8000 : 3000; // a claim that expires on a busy machine would use up an attempt
+  // Use a longer TTL for resuming, because each expired claim counts toward the limit of takeovers.
+  const ttl = mode === "resume" ? 8000 : 3000;
   const saver = new HawserSaver({ hawser: new Hawser(url), prefix, ttl });
   const graph = saver.track(supervisor(saver, folder, "dies"));
   const start = { rounds: 0 };

@@ -126,7 +126,8 @@ it("continues from no checkpoint that is gone, and keeps what the newest one nee
   const old = (await all(one.list(at())))[1]?.config as ReturnType<typeof at>;
   await one.putWrites(old, [["other", "late"]], "task");
   const agent = hawser.agent(`${prefix}/t`);
-  await agent.remove(...(await all(agent.versions())).slice(1).map(({ version }) => version)); // retention can remove the same versions
+  // Simulate retention, which can remove these versions.
+  await agent.remove(...(await all(agent.versions())).slice(1).map(({ version }) => version));
   const idle = echo(one, () => expect.unreachable());
   await expect(idle.invoke(hello, old)).rejects.toThrow(CheckpointGone);
   await expect(idle.updateState(old, hello, "node")).rejects.toThrow(CheckpointGone);

@@ -15,7 +15,8 @@ it("has another process continue the example after kill -9", async () => {
   const [rope, knot, anchor] = ["a rope", "a knot", "an anchor"].map((what) => `answering What is ${what}?`);
   const lines: string[] = [];
   let isKilled = false;
-  // A process that stalls for too long loses the thread, and exits too.
+  // Restart the worker until it succeeds. It exits with an error when it is killed, and also when
+  // it loses the thread after a long stall.
   for (let code: number | null = null; code !== 0; ) {
     const env = { ...process.env, HAWSER_URL: hawser.url };
     const worker = spawn(process.execPath, [program, "50"], { env, stdio: ["ignore", "pipe", "inherit"] });

@@ -42,7 +42,8 @@ export class HawserMemory extends Observations {
       const before = keysOf(db);
       const result = await work(over(db), db);
       const after = keysOf(db);
-      // A copied or undeleted thread is missing from the indexes until its first change.
+      // Indexes all messages of a thread whose resource entry was missing. That happens on the
+      // first change of a copied or undeleted thread, which is in no index until then.
       const reindex = async (resource: string) => {
         if (before.resources.has(resource)) await this.#byMessage.add(after.messages, id);
       };

@@ -76,7 +76,9 @@ export abstract class Observations extends MemoryStorage {
   async #call(owner: string | undefined, method: keyof MemoryStorage, args: unknown[]): Promise<unknown> {
     const call = (db: InMemoryDB) => (new InMemoryMemory({ db })[method] as Method)(...args);
     if (!owner) return call(new InMemoryDB());
-    const seen = new Set<string>(); // includes the ids of attempts that ended in a conflict
+    // Collects the ids of the records in every attempt of the update, including attempts that hit a
+    // conflict.
+    const seen = new Set<string>();
     const { result, after } = await this.#records.update(owner, async (db) => {
       const before = idsOf(db);
       const result = await call(db);

@@ -83,7 +83,7 @@ for (const [prefix, copy] of Object.entries(copies)) {
     });
 
     const workflow = mastra.getWorkflow("order");
-    await (await workflow.createRun({ runId: "real" })).start({ inputData: {} }); // suspends in a nested workflow
+    await (await workflow.createRun({ runId: "real" })).start({ inputData: {} }); // this run suspends inside a nested workflow
     await copy(hawser, `${prefix}/runs/real`, `${prefix}/runs/trial`);
     await unchanged(hawser, `${prefix}/runs/real`, async () => {
       assert.deepEqual((await workflow.listWorkflowRuns()).runs.map((run: { runId: string }) => run.runId).sort(), [

@@ -189,8 +189,8 @@ class Transcript extends Lines {
   }
 }
 
-// The Python and TypeScript SDKs have the same summary fields. They are stored under Python's
-// names.
+// The Python and TypeScript Claude Agent SDKs have the same fields in a session summary. This
+// package stores the fields under their snake_case Python names.
 
 /** Returns the labels that hold a summary. */
 function labelsOf(data: SessionSummaryEntry["data"]): Record<string, string> {

@@ -10,7 +10,10 @@ import { Hawser } from "../src/index.js";
 
 type State = { messages: unknown[] };
 type Step = [fields: object, kept: number, added: unknown[]];
-/** Performs the steps of a history whose first state is already saved. */
+/**
+ * The measured part of a benchmark. It performs the recorded steps of an agent whose first state is
+ * already saved.
+ */
 type Job = () => Promise<void>;
 
 const db = new Hawser();
@@ -31,7 +34,10 @@ async function saving(state: State, steps: Step[]): Promise<Job> {
   };
 }
 
-/** Returns a job whose steps `Hawser.run` performs. The run pauses in a step before and after the job. */
+/**
+ * Returns a benchmark job that performs the steps through `Hawser.run`. The agent's run is held in
+ * an extra step before the job starts, and again after it ends.
+ */
 async function running(start: State, steps: Step[]): Promise<Job> {
   let onPause = () => {};
   let resume = () => {};

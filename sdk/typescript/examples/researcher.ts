@@ -30,7 +30,7 @@ for await (const version of agent.versions({ limit: 2 })) {
   console.log(`version ${version.version}: ${version.size} bytes, ${version.created_at}`);
 }
 
-// One process at a time; both agents change, or neither.
+// The lock admits one process at a time. The transaction changes both agents or neither.
 await hawser.lock("report", () =>
   hawser.transaction(async (t) => {
     await t.save("crew/editor", { inbox: Object.values(notes) });

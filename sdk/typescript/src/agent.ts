@@ -26,10 +26,11 @@ import { type FollowStreamOptions, followStream, type StreamEvent, type StreamUR
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 import { type Wake, wakeLabels } from "./wake.js";
 
-// A handle searches for a delta if a state has at least this many bytes and the node is remote. A
-// delta that follows from the encoding of a JSON state needs no search, so the handle sends it to every node.
+// A save searches the previous state for matching bytes to build a delta only if the state has at
+// least this many bytes and the node is remote. The JSON encoder finds some deltas without a
+// search, and those are sent to local nodes too.
 const minDelta = 64 << 10;
-const maxDelta = 16 << 20; // the largest state in which a handle searches
+const maxDelta = 16 << 20; // max bytes of a state that a save searches to build a delta
 
 /** Options for `Agent.save`. */
 export interface SaveOptions {
@@ -51,7 +52,7 @@ export interface SaveOptions {
 
 /** Options for `Agent.load`. */
 export interface LoadOptions<T> {
-  /** The number of an older version. */
+  /** The number of an older version to load instead of the newest one. */
   version?: number;
   /** Selects the newest version that has all of these labels. */
   labels?: Record<string, string>;

@@ -120,7 +120,7 @@ export class Transaction {
 
   /** Replaces the state that is saved for an agent at the end of the transaction. */
   async save(name: string, state: unknown): Promise<void> {
-    await this.#open(name); // the save needs the current version as its precondition
+    await this.#open(name); // load the agent, because the save needs its current version as the precondition
     this.#states.set(name, state);
   }
 

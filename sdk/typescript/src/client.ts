@@ -109,7 +109,10 @@ export class Hawser {
     return this.#instance;
   }
 
-  /** @internal Returns the fence of an agent that `hawser agent run` owns for this process. */
+  /**
+   * @internal Returns the fence that `hawser agent run` passed to this process in the environment,
+   *   if that command holds the claim on the named agent.
+   */
   given(name: string): string | undefined {
     return variable("HAWSER_AGENT") === `${this.namespace}/${name}` ? variable("HAWSER_FENCE") : undefined;
   }

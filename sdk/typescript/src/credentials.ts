@@ -9,7 +9,7 @@ import type { Tls } from "./send.js";
 import { checkPath, decode, parseToken, setting } from "./setting.js";
 
 const reloadInterval = 1000; // ms after which a file is read again
-const maxTokenFile = 16 << 10; // characters
+const maxTokenFile = 16 << 10; // max characters in a token file
 
 type Lookup = (name: string) => string | undefined;
 

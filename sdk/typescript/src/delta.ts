@@ -11,9 +11,12 @@ const firstReach = 16; // bytes from a change to the first search anchor; each f
 const maxInserted = 1 << 20;
 const maxCopies = 1000;
 const maxProbes = 1 << 20; // max positions to compare while searching for matches; this many take 0.3 s
-const minSearched = 1 << 10; // bytes between two known copies below which the encoder does not search for more
+const minSearched = 1 << 10; // min bytes between two ranges known to be unchanged for the encoder to search between them
 
-/** A range of `size` bytes at the offset `source` of the base that is at the offset `target` of the new state. */
+/**
+ * A range of `size` bytes that a delta copies from the offset `source` of the old state to the
+ * offset `target` of the new state.
+ */
 export interface Copy {
   source: number;
   target: number;
@@ -84,7 +87,10 @@ export function apply(base: Bytes, delta: Bytes): Bytes {
   return state;
 }
 
-/** Yields the known copies and those that a search finds between them, and then an empty copy at the end of `state`. */
+/**
+ * Yields the ranges that a delta copies from `base`: those in `known`, and those that a search
+ * finds between them. The last range is empty and marks the end of `state`.
+ */
 function* copies(base: Bytes, state: Bytes, known: readonly Copy[], probes: { left: number }): Generator<Copy> {
   let from = 0;
   let to = 0;

@@ -26,11 +26,14 @@ export interface Grant {
   reason: "wake" | "message" | "expired";
   /** The number of postponements and expired claims since the agent's last save. */
   failures: number;
-  /** The state, unless it is large. */
+  /** The agent's state, or `undefined` if it was too large to be sent with the claim. */
   state: Encoded["data"] | undefined;
   /** The oldest messages of the inbox. */
   messages: Message[];
-  /** Whether the inbox may have further messages. A large response omits those of its last agents. */
+  /**
+   * Whether the inbox may have messages that `messages` lacks. If a claim response is large, the
+   * node omits the messages of the last agents in it.
+   */
   hasMoreMessages: boolean;
   /** Returns the cluster's time, in ms since 1970. */
   clock(): number;
@@ -59,7 +62,10 @@ export interface DueOptions {
   grace?: number;
   /** Called when a claim call fails. The call is repeated, unless this function throws. */
   onError(error: unknown): void;
-  /** Handles an agent, and returns the ms to postpone it. It must not throw. */
+  /**
+   * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
+   * not throw.
+   */
   handle(grant: Grant): Promise<number | undefined>;
 }
 
@@ -103,8 +109,9 @@ export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
 }
 
 /**
- * Claims up to `count` due agents, and waits if none is due. With `only`, it claims from the given
- * topics, and does not register the prefix as served.
+ * Claims up to `count` due agents, and waits if none is due. With `only`, it claims only from the
+ * queues of the given topics. Without it, the call also asks the cluster to put every agent below
+ * the prefix into the queue.
  */
 export async function claimOnce(
   db: Hawser,

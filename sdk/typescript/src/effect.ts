@@ -115,7 +115,10 @@ class Attempt {
   readonly #id: string;
   readonly #options: EffectOptions;
   readonly #receipt: Receipt;
-  /** The outcome is recorded with this fence, even if the claim has ended by then. */
+  /**
+   * The fence that the agent had when this attempt began. The effect's outcome is recorded with it,
+   * even if the claim has ended by then.
+   */
   readonly #fence: Record<string, string>;
 
   constructor(agent: Agent, id: string, options: EffectOptions, receipt: Receipt) {
@@ -184,8 +187,9 @@ class Attempt {
     const refuse = (code: string, detail: string) =>
       new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}` });
     if (effect.result === notKept) {
-      // An older node returns the placeholder for a lost result, so convert it to an error here. An
-      // upgraded node returns this error itself.
+      // The journal holds a placeholder for a result that could not be stored. Newer nodes return
+      // an error in that case, but older nodes return the placeholder, so throw the same error
+      // here.
       throw refuse(
         "effect_result_gone",
         "was executed and will not run again, but its result could not be stored; continue without the result",

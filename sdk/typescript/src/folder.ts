@@ -176,7 +176,8 @@ function connect(info: Info): Promise<RunningNode | undefined> {
 
 /** Reports whether a node is running, and its folder was neither moved nor deleted. */
 async function isCurrent(node: RunningNode): Promise<boolean> {
-  // The node may have died while the event loop was blocked. The loop polls its sockets between two turns.
+  // The node may have died while the event loop was blocked. Wait for two iterations of the event
+  // loop, so that it polls the socket in between and notices a closed connection.
   await nextTurn?.();
   await nextTurn?.();
   return !node.socket.destroyed && idOf(node.lock_file) === node.lockId;

@@ -28,7 +28,7 @@ export const rule = {
 };
 const hangFactor = 4; // a step hangs if it is silent this many times longer than the longest earlier silence that ended normally
 const maxDoublings = 10;
-const unproven = 3; // after a takeover, rule.longSilence applies to this many steps
+const unproven = 3; // after a takeover, this many steps get the long hang limit rule.longSilence
 
 /**
  * A period without progress: its start, and the time at which it counts as a hang. Both times are

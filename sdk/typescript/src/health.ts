@@ -22,9 +22,9 @@ export type CheckFunction = (signal: AbortSignal) => unknown;
 export interface Check {
   /** The check. Its signal aborts at the timeout. */
   run: CheckFunction;
-  /** The time between the starts of two runs, in ms. Default: 5000. */
+  /** The time between the starts of two runs of the health check, in ms. Default: 5000. */
   interval?: number;
-  /** The time after which a run fails, in ms. Default: 5000. */
+  /** The time after which a run of the health check fails, in ms. Default: 5000. */
   timeout?: number;
   /**
    * If true, a failure only fails `/ready` and causes no failover. Use it for checks of other
@@ -69,7 +69,10 @@ class CheckRunner {
     this.check = { run, interval, timeout, readyOnly };
   }
 
-  /** Why the check fails, or "". A check that has never passed fails at once. */
+  /**
+   * The reason why the health check fails, or "". A check that has never passed counts as failing
+   * after a single failure.
+   */
   get problem(): string {
     return this.#failures >= (this.hasPassed ? failureThreshold : 1) ? `${this.#name}: ${this.#error}` : "";
   }
@@ -184,7 +187,10 @@ export class HealthMonitor {
     }
   }
 
-  /** Claims the agent only to report the hang. No step runs under this claim. */
+  /**
+   * Claims the agent only to send the cluster a health report about its hanging step. No step runs
+   * under this claim.
+   */
   async #claimToReportHang(signal: AbortSignal): Promise<void> {
     const { db, name } = this.#agent;
     const { silence } = this.detector;

@@ -101,7 +101,10 @@ export class Transport {
   cluster: string;
   readonly #isClusterGiven: boolean;
 
-  /** With a folder, `urls` is empty, and the folder's node provides the only address and the token. */
+  /**
+   * For a `file:` URL, `folder` is set and `urls` is empty. The node that runs on that folder then
+   * provides the only address and the token.
+   */
   constructor(urls: string, timeout: number, credentials: Credentials, folder?: Folder, cluster?: string) {
     this.#urls = urls.split(",").flatMap((url) => (url.trim() ? [origin(url.trim())] : []));
     if (this.#urls.length === 0 && !folder) {
@@ -144,7 +147,7 @@ export class Transport {
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
     const foreign = new Set<number>(); // the nodes that belong to another cluster
-    let refusal: HawserError | undefined; // the last error from such a node
+    let refusal: HawserError | undefined; // the last error from a node of another cluster
     for (let attempt = 1; ; attempt++) {
       const pin = this.cluster;
       if (this.#folder) {
@@ -157,7 +160,8 @@ export class Transport {
         if (call.timeout === undefined) end += performance.now() - began; // the time spent starting the node does not count toward the timeout
       } else {
         const isReplaced = this.isLocal && foreign.size === this.#urls.length && !this.#isClusterGiven;
-        headers["Cluster-Id"] = isReplaced ? `${pin}; or-newer` : pin; // `hawser dev` was restarted
+        // Accept a new local cluster, as after a restart of `hawser dev`.
+        headers["Cluster-Id"] = isReplaced ? `${pin}; or-newer` : pin;
       }
       const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
@@ -184,7 +188,7 @@ export class Transport {
         idleTimeout,
         this.#credentials,
       );
-      if (cluster && this.cluster === pin) this.cluster = cluster; // a late response to an earlier pin changes nothing
+      if (cluster && this.cluster === pin) this.cluster = cluster; // keep the cluster id if another call has changed it meanwhile
       end += idleTimeout.blocked;
       // Extend the deadline by the time in which the transfer made progress, minus a quarter of the
       // timeout. Without that deduction, a transfer that keeps failing could be retried forever.
@@ -211,7 +215,8 @@ export class Transport {
         const last = refusal && error.cause ? refusal : error;
         const final = this.#giveUp(last, Boolean(call.write) && sent > 0, reached || last === refusal);
         if (!requested) throw final;
-        // Use up the timeout, so that a caller's own loop does not retry at once.
+        // Wait for the rest of the timeout before throwing, so that a retry loop in the caller does
+        // not call again at once.
         await sleep(Math.max(end - performance.now(), 0), call.signal);
         throw Object.assign(final, { retryAfterMs: Math.max(next - performance.now(), 0) });
       }

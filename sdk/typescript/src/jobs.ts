@@ -122,13 +122,17 @@ export class Jobs<T> {
     const handle = (grant: Grant) =>
       this.#visit(grant, offer).catch(async (error) => {
         if (!signal.aborted) onError(error);
-        await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {}); // keeps the slot, to spare a failing server
-        return 0; // moves the job behind the others
+        // Keep occupying a concurrency slot, to spare a failing server.
+        await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
+        return 0; // a delay of 0 moves the job to the back of the queue
       });
     await claimDue(this.#hawser, { prefix: this.#prefix, wakeLabel: "due", ttl, concurrency, signal, onError, handle });
   }
 
-  /** Offers a job if it is available. Returns the ms until its next check, or `undefined` if it has changed. */
+  /**
+   * Calls `offer` for a job that is due and not locked. Returns the ms until the job should be
+   * checked again, or `undefined` if the job was changed or deleted.
+   */
   async #visit({ hold, version, failures }: Grant, offer: (name: string, job: Job<T>) => Promise<void>) {
     const agent = this.#hawser.agent(hold.name);
     const job = await load<T>(agent);

@@ -19,13 +19,19 @@ export const limits = {
   minSize: 4 << 10,
   /** The bytes of JSON that a block should not exceed. */
   blockSize: 32 << 10,
-  /** The items in the first block of a run of new items. */
+  /**
+   * The number of new items that are encoded into the first block, before the size of their JSON is
+   * known.
+   */
   firstItems: 16,
-  /** The maximum number of fields of a record. */
+  /**
+   * The maximum number of fields for which an object is tracked field by field, instead of in
+   * blocks of items.
+   */
   maxFields: 64,
 };
-const maxItems = 4096; // items in a block
-const maxDepth = 4; // levels of records
+const maxItems = 4096; // max items in one block, which is the unit in which changes are detected
+const maxDepth = 4; // max nesting depth of the objects that are tracked field by field
 const spareSize = 4 << 10; // bytes of a buffer for short texts; a UTF-16 code unit needs at most three
 const overhead = 512; // approximate bytes of memory for a block or a field
 
@@ -33,20 +39,29 @@ interface Block {
   /** The items of an array, the alternating keys and values of another object, or a single other value. */
   members: unknown[];
   snapshot: Snapshot | undefined;
-  /** The length of the JSON, without a comma after it. */
+  /** The length in bytes of this block's JSON, without the comma that follows it. */
   size: number;
-  /** Whether `decodeChanges` created the members, so that they are plain JSON and share no objects. */
+  /**
+   * Whether `decodeChanges` parsed this block's values from JSON. Such values are plain data and
+   * share no objects.
+   */
   isDecoded: boolean;
 }
 
 /** The JSON of an empty container, or "" for a single value. */
 type Brackets = "[]" | "{}" | "";
 type Sequence = { kind: "sequence"; size: number; brackets: Brackets; blocks: Block[] };
-/** The offset of each field's value within a record's JSON, and its layout. */
+/**
+ * Maps each field of an object to the layout of its value, and to the offset of that value within
+ * the object's JSON.
+ */
 type Fields = Map<string, [offset: number, layout: Layout]>;
 type Placed = [offset: number, block: Block];
 
-/** Describes the JSON of a value, which has `size` bytes. */
+/**
+ * Describes where the parts of a value are within its JSON. `size` is the length of that JSON in
+ * bytes.
+ */
 export type Layout = { kind: "small"; size: number } | { kind: "record"; size: number; fields: Fields } | Sequence;
 
 const encoder = new TextEncoder();
@@ -74,7 +89,10 @@ class Writer {
     this.#previous = previous;
   }
 
-  /** Writes the value of a key. The previous value at its path has the layout `old`, and its JSON begins at `oldStart`. */
+  /**
+   * Writes the JSON of `value`, which has the name `key` in its parent. The value at the same path
+   * in the previous state has the layout `old`, and its JSON begins at `oldStart`.
+   */
   write(value: unknown, key: string, old: Layout | undefined, oldStart: number, depth: number): Layout {
     const start = this.#size;
     let layout: Layout | undefined;
@@ -126,7 +144,10 @@ class Writer {
     return { kind: "sequence", size: this.#size - start, brackets, blocks };
   }
 
-  /** Encodes a range of members, and appends their blocks. The size of each block determines the number of items in the next. */
+  /**
+   * Encodes the members in the range [from, to) in groups, and appends one block per group to
+   * `blocks`. The JSON size of each block determines the number of items in the next.
+   */
   #blocks(brackets: Brackets, members: unknown[], from: number, to: number, blocks: Block[]): void {
     for (let done = from, count = limits.firstItems; done < to; ) {
       const length = Math.min(count * stride(brackets), to - done);
@@ -159,7 +180,10 @@ class Writer {
     this.#size += part.length;
   }
 
-  /** Copies a block from the previous JSON. Blocks that were adjacent there become one copy. */
+  /**
+   * Copies a range of the previous state's JSON to the output. If the range directly follows the
+   * last copied range, apart from a comma, the two are recorded as one copy.
+   */
   #copy(offset: number, size: number, isAfterComma: boolean): void {
     const last = this.copies.at(-1);
     if (isAfterComma && last && last.target + last.size === this.#size && last.source + last.size + 1 === offset) {
@@ -178,14 +202,20 @@ function isObject(value: unknown): value is object {
   return Object.prototype.toString.call(value) === "[object Object]" && !Array.isArray(value);
 }
 
-/** Returns a value whose `toJSON` method gets `key`, although the value is encoded apart from its container. */
+/**
+ * Wraps a value so that its `toJSON` method receives `key` as its argument. That is needed because
+ * the value is encoded separately from its parent object or array.
+ */
 function withKey(value: unknown, key: string): unknown {
   if (!hasToJson(value) || isDate(value)) return value;
   if (value instanceof Date) stringify(value, "state"); // rejects an invalid date
   return { toJSON: () => value.toJSON(key) };
 }
 
-/** Returns the number of members for each item of a sequence. */
+/**
+ * Returns the number of list elements that represent one item of a container: two (key and value)
+ * for an object, and otherwise one.
+ */
 function stride(brackets: Brackets): number {
   return brackets === "{}" ? 2 : 1;
 }
@@ -195,7 +225,10 @@ function objectOf(members: unknown[]): object {
   return Object.fromEntries(Array.from({ length: members.length / 2 }, (_, i) => [members[2 * i], members[2 * i + 1]]));
 }
 
-/** Returns each block with the offset of its JSON, if the sequence begins at `start`. */
+/**
+ * Returns each block of items with the byte offset of its JSON. `start` is the offset at which the
+ * JSON of the enclosing value begins.
+ */
 function placed({ brackets, blocks }: Sequence, start: number): Placed[] {
   let next = start + brackets.length / 2;
   return blocks.map((block) => {
@@ -206,9 +239,9 @@ function placed({ brackets, blocks }: Sequence, start: number): Placed[] {
 }
 
 /**
- * Returns the known blocks that occur unchanged in `members`, in order, each with its index in
- * `members`. Each block is checked at most twice: after its predecessor, and at the first later
- * place where its first member is.
+ * Returns the blocks of the previous state that occur unchanged in `members`, in order, each with
+ * its index in `members`. Each block is checked in at most two places: directly after the preceding
+ * block, and at the next occurrence of the block's first member.
  */
 function unchanged(members: unknown[], known: Placed[], step: number): [index: number, ...Placed][] {
   const found: [number, ...Placed][] = [];

@@ -39,7 +39,10 @@ export interface LockOptions extends HoldOptions {
 
 /** A lock that this process holds. */
 export interface Lock {
-  /** Aborts when the lock is lost. After work without an `await`, call `check`. */
+  /**
+   * Aborts when the lock is lost. It cannot abort during synchronous work, so call `check` after
+   * such work.
+   */
   signal: AbortSignal;
   /** The fencing token. A later holder has a higher one. */
   fence: string;
@@ -315,7 +318,10 @@ export class LeaseKeeper {
     if (this.#holds.size === 0) this.#wake();
   }
 
-  /** Returns an agent's health report, and sends it to the renewer if it has changed. */
+  /**
+   * Returns an agent's health report, and sends it to the thread that renews leases if it has
+   * changed.
+   */
   report(held: Hold): object | undefined {
     const report = held.report?.();
     const text = JSON.stringify(report ?? null);

@@ -54,7 +54,10 @@ export class ProcessLease {
     return found;
   }
 
-  /** The current term. After a loss, a new term begins with the same lease id. */
+  /**
+   * The current period in which the lease has been open without interruption. After a loss, a new
+   * period begins with the same lease id.
+   */
   get term(): LeaseTerm | undefined {
     return this.#hold;
   }
@@ -69,8 +72,9 @@ export class ProcessLease {
   }
 
   /**
-   * Keeps the lease open until `leave`, and returns its term, or `undefined` if the cluster refuses
-   * it. `onNewTerm` is called when the lease has been opened again after a loss.
+   * Keeps the lease open until `leave` is called. Returns the current period in which the lease is
+   * open without interruption, or `undefined` if the cluster refuses the lease. `onNewTerm` is
+   * called when the lease has been opened again after a loss.
    */
   async join(onNewTerm: () => void): Promise<LeaseTerm | undefined> {
     if (this.#users.size === 0 && this.#hold && this.#hold.left < this.#ttl / 3) this.#hold = undefined;
@@ -92,10 +96,10 @@ export class ProcessLease {
     return this.#hold;
   }
 
-  /** Ends the use that began with `join`. */
+  /** Undoes one call of `join`, so that its caller no longer keeps the lease open. */
   leave(onNewTerm: () => void): void {
     if (!this.#users.delete(onNewTerm) || this.#users.size > 0 || !this.#hold) return;
-    this.#hold.progress(maxIdle); // the renewer thread, which does not keep the process alive, continues for this time
+    this.#hold.progress(maxIdle); // the renewer thread renews for maxIdle more ms, without keeping the process alive
     this.#db.keeper.remove(this.#hold);
   }
 
@@ -130,7 +134,10 @@ export class ProcessLease {
   }
 }
 
-/** Returns the id of the lease under which an agent is owned, or "" if another process holds that lease for this one. */
+/**
+ * Returns the id of the lease under which an agent is owned, or "" if `hawser agent run` holds the
+ * claim on this process's behalf.
+ */
 export function leaseOf(own: Owned): string {
   return own.hold.lease;
 }

@@ -73,7 +73,10 @@ export class Questions {
     }
   }
 
-  /** Sends a question, unless that was done before. */
+  /**
+   * Sends a question to the agent `to`. The cluster ignores the question if it was already sent in
+   * this `session`.
+   */
   async #send(to: string, body: Encoded["data"], session: string): Promise<void> {
     this.#sessions.add(session);
     const headers = { "Hawser-Instance": this.#own.db.instance, ...labelHeader({ [answerTo]: this.#own.name }) };
@@ -113,7 +116,7 @@ export class Questions {
     this.#sessions.clear();
     const call = { query: { namespace: undefined }, timeout: 1000 };
     const end = (session: string) => this.#own.db.call("DELETE", `sessions/${session}`, call);
-    await Promise.allSettled(sessions.map(end)); // a session that stays open expires after a day
+    await Promise.allSettled(sessions.map(end)); // ignore failures, because an open session expires after a day
   }
 }
 

@@ -103,7 +103,10 @@ export class Rows<T> {
     );
   }
 
-  /** Returns the agents of all ids, by name. It loads no state. */
+  /**
+   * Returns the name and the labels of every agent that stores rows, sorted by name. It loads no
+   * state.
+   */
   async list(): Promise<RowsOf[]> {
     const found: RowsOf[] = [];
     const all = this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // a high limit makes each page as large as possible

@@ -273,7 +273,8 @@ export class Turn<S> {
 
   /**
    * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
-   * transaction is not undone if the step fails, so record it in the state in `prepare`.
+   * transaction is not undone if the step fails. Let `prepare` record the transaction in the
+   * agent's state, so that a retry of the step can detect it.
    */
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
     return this.#allowTransactions(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
@@ -398,7 +399,10 @@ export class Runner<S> {
     return this.monitor.running(() => this.#run());
   }
 
-  /** Sets up health reports for a claim. They are also sent while this process waits for the claim. */
+  /**
+   * Sets up the agent's health reports for a claim. The reports are also sent while this process
+   * waits for the claim.
+   */
   protected readonly onHold = (held: Hold): void => {
     this.monitor.monitor(held);
     held.report = () => {
@@ -480,7 +484,7 @@ export class Runner<S> {
         await turn.output.close();
       } catch (error) {
         turn.voter = undefined;
-        this.#check(own); // the loss of the claim may have caused the error
+        this.#check(own); // throw if the claim was lost, which may be what caused the error
         turn.hasFailed = true;
         own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
         await turn.output.reset();
@@ -593,7 +597,9 @@ export class Runner<S> {
 
   /** Returns the saved state for a step. A large JSON state reuses the unchanged items of the previous step's state. */
   protected stateForStep(own: Owned): S {
-    // `parse` expects objects that it has not seen, and a failed step may have left work running that still changes its items.
+    // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
+    // before, and a failed step may have left work running that still changes the objects of the
+    // previous state.
     return this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
   }
 

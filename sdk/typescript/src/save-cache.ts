@@ -14,9 +14,12 @@ import { decode, type Encoded, encode, json } from "./state.js";
 export const cacheLimits = {
   /** The largest state that is cached. */
   maxState: 64 << 20,
-  /** All caches in the process together. */
+  /** The max total size of all save caches in the process. */
   maxBytes: 256 << 20,
-  /** The unit in which states are compared before their hash is resumed. */
+  /**
+   * The size of the chunks in which two states are compared, to find a common prefix that need not
+   * be hashed again.
+   */
   hashChunk: 16 << 10,
 };
 
@@ -28,7 +31,10 @@ const nodeBuffer = builtin?.("node:buffer");
 export class SaveCache {
   /** The state against which the next delta is computed. */
   base: Bytes | undefined;
-  /** The last JSON, its layout, and the ranges that it shares with the JSON before it. */
+  /**
+   * The JSON of the last encoded state, its layout, and the ranges that it shares with the JSON of
+   * the state before it.
+   */
   #encoded: { data: Bytes; layout: Layout; previous: Bytes; copies: Copy[] } | undefined;
   /** The last state that was hashed, and the unfinished hash of its first `size` bytes. */
   #hashed: { data: Bytes; size: number; hash: Hash } | undefined;
@@ -47,7 +53,7 @@ export class SaveCache {
     try {
       result = encodeChanges(state, previous, this.#encoded?.layout);
     } catch {
-      return encode(state); // its error names the path of the value
+      return encode(state); // fall back to the plain encoder, whose error names the path of the invalid value
     }
     const { data, layout, copies } = result;
     if (layout.kind === "small") this.#encoded = { data: none, layout, previous: none, copies: [] };
@@ -56,7 +62,10 @@ export class SaveCache {
     return { data, type: json };
   }
 
-  /** Decodes a state. If it is the last result of `encode`, the result reuses the unchanged items of the last result. */
+  /**
+   * Decodes a state. If `data` is the latest result of `encode`, the decoded state reuses the
+   * unchanged items of the previously decoded state.
+   */
   decode({ data, type }: Encoded): unknown {
     const last = this.#encoded;
     if (last?.data !== data) return decode(data, type);
@@ -66,12 +75,16 @@ export class SaveCache {
     return state;
   }
 
-  /** Returns the SHA-256 of a state. The hash resumes where the previous state began to differ from its predecessor. */
+  /**
+   * Returns the SHA-256 of a state. If the state shares a long prefix with the previous one, it
+   * continues a stored hash of that prefix instead of starting again.
+   */
   async sha256(data: Bytes): Promise<Uint8Array> {
     const last = this.#hashed;
     const same = this.base && data.length <= cacheLimits.maxState ? commonChunks(last?.data ?? this.base, data) : 0;
     this.#hashed = undefined;
-    if (!nodeCrypto || same <= data.length / 2) return sha256(data); // which hashes a large state on another thread
+    // Hash from the start; `sha256` moves large states to another thread.
+    if (!nodeCrypto || same <= data.length / 2) return sha256(data);
     const resumed = last && last.size <= same ? last : { size: 0, hash: nodeCrypto.createHash("sha256") };
     resumed.hash.update(data.subarray(resumed.size, same));
     this.#hashed = { data, size: same, hash: resumed.hash };
@@ -79,14 +92,20 @@ export class SaveCache {
     return resumed.hash.copy().update(data.subarray(same)).digest();
   }
 
-  /** Returns a delta from the base to a state. Without `maySearch`, there is none unless `encode` has copied from the base. */
+  /**
+   * Returns a delta from `base` to `data`. If `maySearch` is false, it returns a delta only if
+   * `encode` has already found ranges that `data` shares with `base`.
+   */
   delta(data: Bytes, maySearch: boolean): Bytes | undefined {
     const last = this.#encoded;
     const copies = last?.data === data && last.previous === this.base ? last.copies : [];
     return this.base && (maySearch || copies.length > 0) ? difference(this.base, data, copies) : undefined;
   }
 
-  /** Records the state on which the next save builds, if `delta` can use it. */
+  /**
+   * Remembers `data` as the base of the next save's delta. It keeps nothing if the state is too
+   * large, or if no delta could be computed from it.
+   */
   keep(data: Bytes | undefined, maySearch: boolean): void {
     const last = this.#encoded;
     const isEncoded = last !== undefined && last.data === data;
@@ -123,7 +142,8 @@ interface BudgetEntry {
   cache: { deref(): SaveCache | undefined };
 }
 
-// The caches that hold a state, least recently used first. A cache that was garbage collected counts until it is the first.
+// The caches that hold a state, least recently used first. A cache that was garbage collected still
+// counts toward the memory limit until it becomes the first entry.
 const entries = new Set<BudgetEntry>();
 let totalBytes = 0;
 

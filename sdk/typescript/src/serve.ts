@@ -93,13 +93,15 @@ export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, op
     if (logged !== error.code) log(`cannot claim work under ${prefix}, retrying: ${error.message}`);
     logged = error.code;
   };
-  // An agent has no standby, so only stepLimit ends a hang.
+  // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
+  // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
   const handle = (grant: Grant) => {
     logged = "";
     return new DueRunner(new DueAgent(db, grant), grant, step, runOptions).serve();
   };
-  const idle = new HealthMonitor(db.agent(prefix), { failover: false }); // makes an idle worker ready
+  // This monitor lets the readiness probe pass while the worker runs no agent.
+  const idle = new HealthMonitor(db.agent(prefix), { failover: false });
   await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, handle }));
 }
 
@@ -112,7 +114,10 @@ function numberOf(label: string | undefined): number | null {
   return label && Number.isFinite(Number(label)) ? Number(label) : null;
 }
 
-/** An owned agent that reads the state and the messages of its grant without a request. */
+/**
+ * A handle to a claimed due agent. It returns the state and the messages that came with the claim,
+ * without another request.
+ */
 class DueAgent extends Owned {
   unread: Message[];
   readonly #grant: Grant;
@@ -178,7 +183,8 @@ class DueRunner<S> extends Runner<S> {
   async serve(): Promise<number | undefined> {
     const own = this.#own;
     const { reason, failures } = this.#grant;
-    // A step that keeps hanging or crashing must not stay first in line.
+    // Postpone an agent whose claims keep expiring, so that a step that hangs or crashes does not
+    // stay at the front of the queue.
     if (reason === "expired" && failures > 1) return retryDelay(failures - 2);
     this.onHold(own.hold);
     logLoss(own, this.warn);
@@ -200,7 +206,7 @@ class DueRunner<S> extends Runner<S> {
     const own = this.#own;
     const { reason, version, hasMoreMessages, clock } = this.#grant;
     if (reason === "expired") await logTakeover(own, this.warn);
-    own.hold.progress(this.options.stepLimit); // the program's check can hang too
+    own.hold.progress(this.options.stepLimit); // stepLimit also covers the program's `check` of the restored state
     this.saved = await this.restore(own, version);
     own.hold.progress();
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
@@ -216,11 +222,15 @@ class DueRunner<S> extends Runner<S> {
     return undefined;
   }
 
-  /** Runs and saves a step. `cause` is the message that alone caused the step, or 0. */
+  /**
+   * Runs and saves a step. `cause` is the number of the message that was the step's only cause, or
+   * 0.
+   */
   async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
     const own = this.#own;
     let wake = woke ? null : this.#wake;
-    // After a failure the step must be repeated, although this save may consume its message.
+    // Saves in the middle of a step, and keeps the agent due. The save may consume the message that
+    // caused the step, and the step must still be repeated if it then fails.
     const saveUnfinished = (turn: Turn<S>) => {
       const pending = wake ?? (woke ? this.#wake : null);
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), [unfinishedLabel]: String(pending ?? "none") });
@@ -263,7 +273,10 @@ class DueRunner<S> extends Runner<S> {
     };
   }
 
-  /** Consumes late answers. No step receives them, so they would keep the agent due. */
+  /**
+   * Consumes answers that arrived after their question timed out. No step receives them, so they
+   * would keep the agent due.
+   */
   async #dropAnswers(): Promise<undefined> {
     const consume = this.#own.unread.flatMap(({ number, labels }) => (answers in labels ? [number] : [])).slice(0, maxConsumed);
     if (consume.length > 0)
@@ -272,6 +285,6 @@ class DueRunner<S> extends Runner<S> {
   }
 
   protected override backOff(error: unknown): Promise<void> {
-    throw error; // the agent waits in the queue instead, where it needs no slot
+    throw error; // wait for the retry in the cluster's queue, so that another agent can run here meanwhile
   }
 }

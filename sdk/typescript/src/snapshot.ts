@@ -11,7 +11,7 @@
 export type Snapshot = unknown[];
 
 const maxDepth = 64;
-const isOwn = Object.prototype.hasOwnProperty; // V8 optimizes it within a for-in loop
+const isOwn = Object.prototype.hasOwnProperty; // V8 optimizes calls of hasOwnProperty within a for-in loop
 
 type Fields = Record<string, unknown>;
 
@@ -25,7 +25,10 @@ export function isDate(value: unknown): value is Date {
   return value instanceof Date && value.toJSON === Date.prototype.toJSON && value.toISOString === Date.prototype.toISOString;
 }
 
-/** Returns a snapshot of values that are not circular, or undefined if it could not detect all their changes. */
+/**
+ * Returns a snapshot with which later changes to `values` can be detected. Returns `undefined` if
+ * the snapshot could miss a change. The values must not be circular.
+ */
 export function takeSnapshot(values: readonly unknown[]): Snapshot | undefined {
   const snapshot: Snapshot = [];
   const add = (value: unknown, depth: number): boolean => {
@@ -45,8 +48,8 @@ export function takeSnapshot(values: readonly unknown[]): Snapshot | undefined {
 }
 
 /**
- * Reports whether `values`, from the index `first` on, begins with the unchanged values of a
- * snapshot. With `isWritable`, a frozen or sealed object counts as changed.
+ * Reports whether the elements of `values`, starting at the index `first`, are still the values
+ * that `snapshot` recorded. With `isWritable`, a frozen or sealed object counts as changed.
  */
 export function matches(snapshot: Snapshot, values: readonly unknown[], first: number, isWritable = false): boolean {
   let at = 0;

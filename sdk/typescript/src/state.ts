@@ -113,7 +113,10 @@ export function stringify(value: unknown, name: string): string {
   return text.replace(new RegExp(`"${mark()}(-?\\d+)"`, "g"), "$1");
 }
 
-/** Returns the part of a path that selects a member. */
+/**
+ * Returns the JavaScript syntax that selects a property or an array element, such as `.name` or
+ * `[0]`.
+ */
 function pathStep(key: string | number): string {
   return typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
 }

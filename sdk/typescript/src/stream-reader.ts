@@ -42,7 +42,7 @@ export interface FollowStreamOptions {
 
 /** A signed URL that reads one output stream. It is a secret, so do not log it. */
 export interface StreamURL {
-  /** The URL at the node that signed it. */
+  /** The full URL, with the address of the node that signed it. */
   url: string;
   /** The path and query of the URL. They are valid at every node, and behind a proxy. */
   path: string;
@@ -68,7 +68,7 @@ export async function* followStream(agent: Agent, { after, signal }: FollowStrea
       } catch (error) {
         if (error instanceof HawserError && error.retry === "never") throw error;
       }
-      if (answer.status === 204) return; // `after` is the id of the end
+      if (answer.status === 204) return; // the reader has already received the stream's end event
       await sleep(pause, signal);
     }
   } catch (error) {

@@ -15,11 +15,14 @@ const maxAppendEntries = 1000;
 const maxAppendValues = 10_000;
 const maxUnsentBytes = 1 << 20; // above this size, `drain` waits
 const itemOverhead = 64; // bytes that count for each queued item, in addition to its step and value
-const retryPause = 100; // ms after an append has used up the client's own retries
+const retryPause = 100; // ms to wait before repeating an append whose own retries have all failed
 
 const encoder = new TextEncoder();
 
-/** A chunk, with its value as JSON, or the end of a step's chunks. Items without `step` belong to the open turn. */
+/**
+ * An item to append to an output stream: a chunk with its value as JSON, or the reset or commit of
+ * a step's chunks. An item without `step` belongs to the agent's current turn.
+ */
 export type Item = { step?: string } & ({ attempt: string; value: string } | { reset: true } | { commit: true });
 
 /** Returns a chunk's value as JSON, and throws if a node would reject it. */
@@ -48,7 +51,7 @@ export class StreamWriter {
   #queued = 0;
   /** The number of items that the node has stored. */
   #stored = 0;
-  /** The value of `#queued` at the latest flush. */
+  /** The number of items that had been queued when `flush` was last called. */
   #flushed = 0;
   /** The earliest time for the next append. */
   #next = 0;
@@ -161,7 +164,10 @@ export class StreamWriter {
   }
 }
 
-/** Reports whether two items are chunks of the same attempt, which share an entry of an append. */
+/**
+ * Reports whether two items are chunks of the same attempt. An append request sends consecutive
+ * such chunks as one entry.
+ */
 function isSameEntry(a: Item | undefined, b: Item | undefined): boolean {
   return a !== undefined && b !== undefined && "value" in a && "value" in b && a.attempt === b.attempt;
 }

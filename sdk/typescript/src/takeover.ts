@@ -60,5 +60,5 @@ export async function logTakeover({ db, hold, name, stop }: Owned, log: (message
       if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
       if (moment) log(`this process is taking over: ${moment.text}${await lastProblem(moment)}`);
     }
-  } catch {} // a log line is not worth a retry
+  } catch {} // ignore errors, because the log message is optional
 }

@@ -58,7 +58,7 @@ export async function startServer(options: { nodes?: number } = {}): Promise<Ser
     failed.catch(() => {});
     const ended = once(dev, "exit");
     const stop = () => void dev.kill("SIGINT");
-    process.once("exit", stop); // also when a test has failed
+    process.once("exit", stop); // stop the cluster even if a test fails
     let log = "";
     dev.stderr.on("data", (text) => {
       log = (log + text).slice(-4000);

@@ -9,7 +9,7 @@ import { random } from "./bytes.js";
 import { builtin } from "./runtime.js";
 import { encodeChunk, StreamWriter } from "./stream-writer.js";
 
-const streamedLabel = "hawser.streamed"; // a save with this label commits the turn of an attempt
+const streamedLabel = "hawser.streamed"; // a save with this label commits the chunks of the attempt that the label names
 
 /** The effect in whose function the caller runs. It is undefined in a runtime without `node:async_hooks`. */
 const currentEffect: AsyncLocalStorage<EffectStream> | undefined =
@@ -20,14 +20,18 @@ const runningEffects = new WeakMap<object, Set<EffectStream>>();
 const writers = new WeakMap<Owned, StreamWriter>();
 
 /**
- * The chunks of one call of an effect. They form a separate step of the stream, because a repeated
- * turn does not repeat the effect.
+ * The chunks that an effect's function streams during one call. They form a separate step of the
+ * output stream, so that they stay valid when the agent's step is repeated, which does not repeat
+ * the effect.
  */
 export class EffectStream {
   /** Whether the effect's function is running. */
   isRunning = false;
   readonly #step: string;
-  /** Maps each writer that has chunks of this call to their attempt. */
+  /**
+   * Maps each stream writer that has chunks from this call of the effect to the attempt id of those
+   * chunks.
+   */
   readonly #attempts = new Map<StreamWriter, string>();
 
   constructor(id: string) {
@@ -42,8 +46,9 @@ export class EffectStream {
   }
 
   /**
-   * Calls the effect's function, and stores its chunks before the caller records the outcome. An
-   * error of the stream fails the step, but not the effect, whose call has happened.
+   * Calls the effect's function, and waits until the node has stored the chunks that it streamed,
+   * before the caller records the outcome. A streaming error fails the step, but not the effect,
+   * because the external call has already happened.
    */
   async call(agent: object, work: () => unknown): Promise<unknown> {
     const running = currentEffect ? undefined : (runningEffects.get(agent) ?? new Set());
@@ -70,13 +75,22 @@ export class EffectStream {
 /** The chunks of one turn. */
 export class TurnStream {
   readonly #own: Owned;
-  /** The effect, if any, that runs this whole agent. The turn's chunks do not belong to it. */
+  /**
+   * The effect, if any, from whose function this agent's run was started. The chunks of the agent's
+   * turns do not belong to that effect.
+   */
   readonly #outerEffect = currentEffect?.getStore();
-  /** The writer, once the turn has streamed. */
+  /** The writer of the output stream. It is undefined until this turn streams its first value. */
   #writer: StreamWriter | undefined;
-  /** Identifies the chunks since the last save. It is empty if there are none. */
+  /**
+   * The attempt id of the chunks that were streamed since the last save. It is empty if there are
+   * none.
+   */
   #attempt = "";
-  /** The save in flight, and the values that wait for it because they belong to the next attempt. */
+  /**
+   * The save in flight, and the values that were streamed while it runs. They are held back until
+   * it ends, so that this save does not commit them.
+   */
   #saving: { done: Promise<unknown>; values: string[] } | undefined;
   #isClosed = false;
 
@@ -84,11 +98,14 @@ export class TurnStream {
     this.#own = own;
   }
 
-  /** Queues a value before it returns, and then waits while too many bytes are unsent. */
+  /**
+   * Queues a value for the output stream synchronously. The returned promise stays pending while
+   * too many bytes are unsent.
+   */
   async add(given: unknown): Promise<void> {
     const value = encodeChunk(given);
     const effect = this.#effect();
-    if (this.#isClosed && !effect) return; // the value comes from work that the step has left running
+    if (this.#isClosed && !effect) return; // drop a value that leftover work streams after its step has ended
     this.#own.check();
     this.#writer ??= this.#usableWriter();
     this.#writer.check();
@@ -105,7 +122,10 @@ export class TurnStream {
     this.#writer?.add({ attempt: this.#attempt, value });
   }
 
-  /** Returns the effect to which a value belongs. */
+  /**
+   * Returns the effect whose function is streaming the current value, or `undefined` if the step
+   * itself is streaming it.
+   */
   #effect(): EffectStream | undefined {
     const effect = currentEffect ? currentEffect.getStore() : [...(runningEffects.get(this.#own) ?? [])].at(-1);
     return effect?.isRunning && effect !== this.#outerEffect ? effect : undefined;
@@ -119,7 +139,10 @@ export class TurnStream {
     return writer;
   }
 
-  /** Stores the chunks, and calls `save` with the labels that commit them. */
+  /**
+   * Waits until the node has stored the chunks streamed so far, and then calls `save` with the
+   * labels that make the save commit those chunks.
+   */
   async commit(save: (labels: Record<string, string>) => Promise<void>): Promise<void> {
     const values: string[] = [];
     const saved = (async () => {

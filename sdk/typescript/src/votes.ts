@@ -354,7 +354,7 @@ export class Voter {
         if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
         const answer = await own.db.call("GET", `agents/${own.name}`);
         const { version } = answer.json() as AgentInfo;
-        const head = version?.version ?? 0; // after an undelete, the agent's `head` is the number of the delete
+        const head = version?.version ?? 0; // not the field `head`, which after an undelete is the delete's version number
         if (head === own.head) return false;
         if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
         own.byTxn = [head, own.lastSave];

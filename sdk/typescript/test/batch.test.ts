@@ -211,7 +211,10 @@ test("a lost answer repeats no message and no save", { timeout: 60_000 }, async 
   await using relay = await relayTo(hawser.url);
   const client = new Impatient({ url: relay.url });
   const mine = client.agent("inbox");
-  /** Runs `work` while responses are lost. */
+  /**
+   * Runs `work` while the proxy injects `faults` and then only error pages. Expects `work` to fail
+   * with `code`.
+   */
   const cutOff = async (code: RegExp, faults: typeof relay.faults, work: () => Promise<unknown>) => {
     const lost = relay.lost + faults.filter((fault) => fault === "lose").length;
     relay.faults = [...faults, ...Array(100).fill("page")];

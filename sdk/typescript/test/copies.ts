@@ -26,7 +26,10 @@ async function restore(hawser: Server, flag: string, name: string, to: string): 
   }
 }
 
-/** Waits until deletes can be undone. A new cluster starts at feature level 1. */
+/**
+ * Waits until the cluster supports undelete. That needs feature level 3, and a new cluster starts
+ * at level 1.
+ */
 export async function awaitUndelete(hawser: Server): Promise<void> {
   for (const end = Date.now() + 120_000; ; await setTimeout(10)) {
     const status = await hawser.call("GET", "cluster", { query: { namespace: undefined } });

@@ -32,7 +32,7 @@ async function survive(hawser: Server, namespace: string, onLine: () => void): P
     onLine();
     if (lines.push(line) === moment) setTimeout(() => first.started.kill("SIGKILL"), chance(30));
   });
-  const [, signal] = await first.exit; // no signal if the process finished before the kill
+  const [, signal] = await first.exit; // there is no signal if the process finished before it was killed
   const second = run(hawser.url, namespace, (line) => {
     onLine();
     lines.push(line);

@@ -11,8 +11,8 @@ import { until } from "./relay.js";
 
 const hawser = await startServer();
 after(() => hawser.stop());
-// Sets a limit, which needs the newest feature level. A node reaches that level shortly after its
-// start.
+// Sets a limit on saves per second. The call fails until the new node has reached the required
+// feature level, shortly after its start.
 const limit = (saves: number) =>
   hawser.call("PUT", "limits", { query: { namespace: "limited" }, body: JSON.stringify({ saves }) });
 await until(() => limit(1).then(Boolean, () => false));

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Steps whose partners have not started, and saves that fail within a step.
+// Tests steps that contact agents that have not started yet, and saves that fail within a step.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

@@ -19,7 +19,7 @@ after(() => hawser.stop());
 
 type Answerer = { answered: number };
 
-/** Answers a question, and is done after the second one. */
+/** An agent step that answers one question. It finishes the agent after the second answer. */
 async function answerOne(turn: Turn<Answerer>) {
   const question = await turn.receive();
   turn.answer(question, `${++turn.state.answered}: ${question.json()}`);

@@ -35,8 +35,9 @@ function unpack(recording: string, folder: string): string[] {
   while (parts.length > 0) {
     const [file, isEntry] = (parts.shift() as string).split(" ") as [string, string?];
     const text = parts.shift() as string;
-    // A program passes a client or an agent handle of the current package to released functions, so a new method of
-    // either class breaks nothing.
+    // Make the released declarations import the current client and agent classes. Programs get
+    // these objects from the current package, so a new method in either class must not count as a
+    // breaking change.
     writeFileSync(
       join(folder, file),
       isEntry ? text.replace(/^(import .* from )"\.\/(client|agent)\.js"/gm, '$1"../now/$2.js"') : text,

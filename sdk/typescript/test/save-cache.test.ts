@@ -29,7 +29,7 @@ function override<T extends object>(t: TestContext, target: T, values: Partial<T
   t.after(() => Object.assign(target, old));
 }
 
-/** Its JSON depends on its key and on a field that is not enumerable. */
+/** A value whose JSON depends on the key under which it is stored, and on a private field. */
 class Counter {
   #count = 0;
   increment() {
@@ -107,7 +107,7 @@ class Mutator {
     const old = target[key];
     if (action < 3) target[key] = action === 0 && this.below(3) === 0 ? undefined : value;
     else delete target[key];
-    if (action === 4) target[key] = old; // changes only the order
+    if (action === 4) target[key] = old; // re-adding the deleted key changes only the order of the keys
   }
 }
 
@@ -152,7 +152,7 @@ for (const isRun of [false, true]) {
           assert.deepEqual(apply(saved, delta), data);
           deltas++;
         }
-        if (random.below(10) === 0) continue; // the save fails
+        if (random.below(10) === 0) continue; // simulate a failed save
         saved = data;
         cache.keep(data, false);
         if (!isRun) continue;

@@ -13,7 +13,7 @@ before(async () => {
 });
 after(() => hawser.stop());
 
-const options = { start: { n: 0 }, ttl: 120_000 }; // no claim expires on a busy machine
+const options = { start: { n: 0 }, ttl: 120_000 }; // the TTL is long, so that no claim expires on a busy machine
 type State = typeof options.start;
 const transient = () => Object.assign(new Error("the model is unavailable"), { transient: true });
 
@@ -191,7 +191,8 @@ test("a reader learns that chunks have expired", async () => {
   await agent.save({ n: 0 });
   const body = JSON.stringify({ writer: "1".repeat(32), sequence: 1, entries: [{ step: "s", attempt: "1", values: [1] }] });
   const { last } = (await hawser.call("POST", "streams/expiring", { body })).json() as { last: string };
-  await new Hawser({ url: hawser.url, streamTtl: 1000 }).run(agent.name, step, options); // the last append sets the expiry
+  // This TTL also applies to the earlier events.
+  await new Hawser({ url: hawser.url, streamTtl: 1000 }).run(agent.name, step, options);
   await until(async () => (await eventsOf(agent)).map(brief).join() === "<expired>,<end>");
   await assert.rejects(eventsOf(agent, last), { code: "compacted" });
 });

@@ -18,7 +18,7 @@ before(async () => {
 after(() => hawser.stop());
 
 type Wallet = { credits: number; log: unknown[] };
-const long = { timeout: 120_000 }; // must not expire on a busy machine
+const long = { timeout: 120_000 }; // the timeout is long, so that no transaction expires on a busy machine
 
 function prepare(state: Wallet, request: TxnRequest): void {
   state.credits += request.json<number>().valueOf();
