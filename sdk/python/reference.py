@@ -47,7 +47,7 @@ APART = {
 }
 # The framework adapters, each with the files that define its public names.
 ADAPTERS = {
-    "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "store", "_migrate")),
+    "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "resumer", "errors", "store", "_migrate")),
     "openai": tuple(f"openai/{name}" for name in ("__init__", "session", "runs")),
     "claude": ("claude",),
     "adk": ("adk",),
