@@ -163,5 +163,6 @@ def _wrapped_runner() -> Iterator[None]:
     finally:
         with _wrapping:
             runner.users -= 1
-            if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
+            current: object = get_default_agent_runner()
+            if not runner.users and current is runner:  # the program may have set its own runner meanwhile
                 set_default_agent_runner(runner._runner)
