@@ -163,6 +163,6 @@ def _wrapped_runner() -> Iterator[None]:
     finally:
         with _wrapping:
             runner.users -= 1
-            current: object = get_default_agent_runner()
-            if not runner.users and current is runner:  # the program may have set its own runner meanwhile
-                set_default_agent_runner(runner._runner)
+            previous = runner._runner
+            if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
+                set_default_agent_runner(previous)
