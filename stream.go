@@ -15,17 +15,27 @@ import (
 const (
 	// MaxStreamValue is the max size of one streamed value, as JSON.
 	MaxStreamValue = 64 << 10
-	// MaxStreamStep and MaxStreamAttempt limit these fields of a [StreamEntry], in bytes.
-	MaxStreamStep, MaxStreamAttempt = 512, 64
+	// MaxStreamStep is the max size of the step of a [StreamEntry], in bytes.
+	MaxStreamStep = 512
+	// MaxStreamAttempt is the max size of the attempt of a [StreamEntry], in bytes.
+	MaxStreamAttempt = 64
 	// MaxAppendBytes limits the total size of the values, steps and attempts of one append.
-	// MaxAppendEntries and MaxAppendValues limit the numbers of its entries and values.
-	MaxAppendBytes, MaxAppendEntries, MaxAppendValues = 256 << 10, 1000, 10_000
+	MaxAppendBytes = 256 << 10
+	// MaxAppendEntries is the max number of entries in one append.
+	MaxAppendEntries = 1000
+	// MaxAppendValues is the max number of values in one append.
+	MaxAppendValues = 10_000
 	// DefaultStreamTTL is the time for which a stream keeps each event, unless its writer chooses
-	// a time between MinStreamTTL and MaxStreamTTL.
-	DefaultStreamTTL, MinStreamTTL, MaxStreamTTL = 24 * time.Hour, time.Second, 30 * 24 * time.Hour
-	// DefaultStreamURLTTL is the lifetime of a signed URL, unless the caller chooses a time between
-	// one second and MaxStreamURLTTL.
-	DefaultStreamURLTTL, MaxStreamURLTTL = time.Hour, 7 * 24 * time.Hour
+	// another time.
+	DefaultStreamTTL = 24 * time.Hour
+	// MinStreamTTL is the shortest time for which a stream can keep its events.
+	MinStreamTTL = time.Second
+	// MaxStreamTTL is the longest time for which a stream can keep its events.
+	MaxStreamTTL = 30 * 24 * time.Hour
+	// DefaultStreamURLTTL is the lifetime of a signed URL, unless the caller chooses another one.
+	DefaultStreamURLTTL = time.Hour
+	// MaxStreamURLTTL is the longest lifetime of a signed URL. The shortest is one second.
+	MaxStreamURLTTL = 7 * 24 * time.Hour
 )
 
 // LabelStreamed is the label with which a save commits the open turn of the agent's stream. Its

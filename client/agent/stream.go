@@ -199,7 +199,7 @@ func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) (
 func (t *Turn[S]) endEffectStream(ctx context.Context, last hawser.StreamEntry) {
 	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout)
 	defer cancel()
-	if t.appendEntry(flushing, last) == nil { //nolint:contextcheck // see the function's comment
-		_, _ = t.flushStream(flushing) //nolint:contextcheck // the step's next flush reports an error
+	if t.appendEntry(flushing, last) == nil {
+		_, _ = t.flushStream(flushing) // the step's next flush reports an error
 	}
 }

@@ -28,7 +28,7 @@ func newCgroup(t *testing.T, controller string, v1, v2 map[string]string) cgroup
 			parent, files = filepath.Join(parent, controller, parts[2]), v1
 		}
 	}
-	dir, err := os.MkdirTemp(parent, "hawser-test-")
+	dir, err := os.MkdirTemp(parent, "hawser-test-") //nolint:usetesting // the directory must be in the cgroup file system
 	if err != nil {
 		t.Fatalf("this measurement creates cgroups, so run it as root: %v", err)
 	}

@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// LongChain is the number of increments after which a new full archive is due. MaxChain is the
-	// number after which no increment is written until that archive is complete.
-	LongChain, MaxChain = 1500, 3000
+	// LongChain is the number of increments after which a new full archive is due.
+	LongChain = 1500
+	// MaxChain is the number of increments after which no further increment is written until a new
+	// full archive is complete.
+	MaxChain = 3000
 )
 
 // Tip describes the end of a cluster's newest backup chain, which is a full archive and the

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -198,7 +199,7 @@ func FuzzReplay(f *testing.F) {
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		take := func() (part []byte) {
-			n := min(int(binary.BigEndian.Uint16(append(b[:len(b):len(b)], 0, 0))), max(len(b)-2, 0))
+			n := min(int(binary.BigEndian.Uint16(append(slices.Clip(b), 0, 0))), max(len(b)-2, 0))
 			b = b[min(len(b), 2):]
 			part, b = b[:n], b[n:]
 			return part

@@ -68,7 +68,7 @@ func NewServer(a Admission, intercept grpc.UnaryServerInterceptor) *Server {
 		admission: a, intercept: intercept, methods: map[string]*method{},
 		work: make(chan task), closing: sync.OnceFunc(func() { close(closed) }), closed: closed,
 	}
-	s.local.ctx, s.local.cancel = context.WithCancel(context.Background())
+	s.local.ctx, s.local.cancel = context.WithCancel(context.Background()) //nolint:fatcontext // the context is created once
 	return s
 }
 
