@@ -33,7 +33,7 @@ QUICKSTART = "docs/quickstart.md"
 GUIDES = ["agents", "effects", "messages", "several-agents", "ownership", "history", "resilience", "health", "registry", "python"]
 GUIDES += ["serve", "streams"]
 HAWSER = "github.com/hawserdb/hawser"
-GO_IMPORTS = ["context", "errors", "fmt", "strconv", "time", HAWSER]
+GO_IMPORTS = ["context", "encoding/json", "errors", "fmt", "strconv", "time", HAWSER]
 GO_IMPORTS += [f"{HAWSER}/client", f"{HAWSER}/client/agent", f"{HAWSER}/client/call"]
 GO_MAIN = """
 func main() {
