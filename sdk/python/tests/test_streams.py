@@ -276,7 +276,7 @@ def test_writer_and_reader_survive_the_leader():
             run.step("numbers", numbers)
 
         members = cluster._transport.call("GET", "cluster").json()["members"]
-        urls = ["http://" + member["http_address"] for member in sorted(members, key=lambda member: not member["leader"])]
+        urls = [cluster.url.split(",")[int(m["name"][1:]) - 1] for m in sorted(members, key=lambda m: not m["leader"])]
         with Hawser(",".join(urls), timeout=120) as other, other.agent("runs/count").follow_stream() as reader:
             events = []
             count.run("count", hawser=db)

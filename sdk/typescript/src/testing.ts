@@ -34,10 +34,11 @@ export class Server extends Hawser {
   /** Kills the leader. In a cluster of three nodes, the other two continue. */
   async killLeader(): Promise<void> {
     const { members } = (await this.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
-      members: { leader: boolean; http_address: string }[];
+      members: { leader: boolean; name: string }[];
     };
     const leader = members.find((member) => member.leader);
-    process.kill(this.pids[this.url.split(",").indexOf(`http://${leader?.http_address}`)] as number, "SIGKILL");
+    // The nodes are named n1, n2 and so on. Their addresses arrive by gossip, so they may still be empty.
+    process.kill(this.pids[Number(leader?.name.slice(1)) - 1] as number, "SIGKILL");
   }
 }
 

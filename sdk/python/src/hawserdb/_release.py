@@ -70,7 +70,11 @@ def _check_part(path: str, parameters: list[str]) -> None:
     if name in getattr(owner, "__dataclass_fields__", ()):  # a field without a default is not an attribute of its class
         return
     part = getattr(owner, name)
-    if parameters and list(inspect.signature(part).parameters)[: len(parameters)] != parameters:
+    if not parameters or getattr(part, "__module__", "").startswith("hawserdb."):  # a patch passed this check before
+        return
+    if name not in vars(owner):
+        raise AttributeError(f"{owner_path} no longer defines {name}")
+    if list(inspect.signature(part).parameters)[: len(parameters)] != parameters:
         raise TypeError(f"the parameters of {path} have changed")
 
 

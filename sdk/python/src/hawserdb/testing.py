@@ -40,9 +40,9 @@ class Server(Hawser):
     def kill_leader(self) -> None:
         """Kill the leader. In a cluster of three nodes, the other two continue."""
         members = self._transport.call("GET", "cluster").json()["members"]
-        [leader] = [member["http_address"] for member in members if member["leader"]]
-        urls = self.url.split(",")
-        os.kill(self.pids[urls.index(f"http://{leader}")], signal.SIGKILL)
+        # The nodes are named n1, n2 and so on. Their addresses arrive by gossip, so they may still be empty.
+        [leader] = [int(member["name"][1:]) for member in members if member["leader"]]
+        os.kill(self.pids[leader - 1], signal.SIGKILL)
 
 
 @contextlib.contextmanager

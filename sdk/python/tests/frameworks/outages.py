@@ -46,10 +46,9 @@ class Outages:
                 members = self._cluster._transport.call("GET", "cluster").json()["members"]
             except HawserError:
                 continue
-            urls = self._cluster.url.split(",")
             for member in members:
                 if member["leader"]:
-                    self._kill(urls.index(f"http://{member['http_address']}"))
+                    self._kill(int(member["name"][1:]) - 1)
 
     def _kill(self, node: int) -> None:
         """Kill a node, and restart it with the same arguments."""

@@ -15,11 +15,10 @@ import pytest
 from langchain_core.messages import AIMessage, HumanMessage
 from langgraph.checkpoint.base import CheckpointTuple
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
-from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 
 from hawserdb import _delta, testing
-from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph import HawserSaver, values
 from hawserdb.langgraph.listed import Listed
 
 
@@ -42,13 +41,13 @@ def test_unpacks_what_somebody_looks_at(hawser: testing.Server, monkeypatch: pyt
     for turn in range(5):
         result = graph.invoke({"messages": [HumanMessage(said, id=f"q{turn}")]}, where)
     sizes: list[int] = []
-    loads_typed = JsonPlusSerializer.loads_typed
+    loads_typed = values.loads_typed
 
-    def counted(serde: JsonPlusSerializer, data: tuple[str, bytes]) -> Any:
-        sizes.append(len(data[1]))
-        return loads_typed(serde, data)
+    def counted(serde: Any, kind: str, data: bytes) -> Any:
+        sizes.append(len(data))
+        return loads_typed(serde, kind, data)
 
-    monkeypatch.setattr(JsonPlusSerializer, "loads_typed", counted)
+    monkeypatch.setattr(values, "loads_typed", counted)
     found = list(HawserSaver(hawser, prefix="list").list(where))
     assert [one.metadata["step"] for one in found] == list(range(13, -2, -1))
     assert max(sizes) < 2 * len(said)  # each version holds only the writes of one step
