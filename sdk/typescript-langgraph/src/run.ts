@@ -26,7 +26,7 @@ export interface Graph {
 /**
  * Returns the compiled graph that a LangChain agent wraps. Returns `graph` itself if it wraps none.
  */
-export function compiledOf(graph: Graph): { name?: string | undefined; channels?: object } {
+export function compiledOf(graph: Graph): { name?: string | undefined; channels?: object; checkpointer?: unknown } {
   return (graph as { graph?: Graph }).graph ?? graph;
 }
 

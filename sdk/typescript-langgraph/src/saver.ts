@@ -32,7 +32,7 @@ import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
 import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
-import { type Graph, Run, RunHandler, topicOf } from "./run.js";
+import { compiledOf, type Graph, Run, RunHandler, topicOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
 import { ThreadLog } from "./thread-log.js";
@@ -113,8 +113,16 @@ export class HawserSaver extends BaseCheckpointSaver {
    * a run, `resume` and `unfinished` in any process take over the thread.
    */
   track<G extends Graph>(graph: G): G {
+    this.#checkGraph(graph);
     const begin = (thread: unknown, startsWithoutSave: boolean) => this.#begin(thread, topicOf(graph), startsWithoutSave);
     return graph.withConfig({ callbacks: [new RunHandler(this.#runs, begin)] }) as G;
+  }
+
+  /** Rejects a graph that does not save through this saver, because its runs would never be taken over. */
+  #checkGraph(graph: Graph): void {
+    if (!graph || compiledOf(graph).checkpointer !== this) {
+      throw new TypeError("the graph must be compiled with this saver as its checkpointer");
+    }
   }
 
   async #begin(thread: unknown, topic: string, startsWithoutSave: boolean): Promise<Run | undefined> {
@@ -147,7 +155,8 @@ export class HawserSaver extends BaseCheckpointSaver {
    * finished, has failed or was aborted is not resumed. After three takeovers without a new
    * checkpoint, a thread is left to a person. Graphs that share a prefix need different names.
    */
-  resume(graph: Graph, options: ResumeOptions = {}): Promise<void> {
+  async resume(graph: Graph, options: ResumeOptions = {}): Promise<void> {
+    this.#checkGraph(graph);
     return resume(this.#threads, graph, options);
   }
 

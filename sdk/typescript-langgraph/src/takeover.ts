@@ -157,10 +157,12 @@ export async function* unfinished(threads: Threads, graph: Graph | undefined): A
 
 /** Resumes the crashed threads of a graph until the signal aborts. */
 export async function resume(threads: Threads, graph: Graph, options: ResumeOptions): Promise<void> {
+  if (options instanceof AbortSignal) throw new TypeError("pass the signal as an option: resume(graph, { signal })");
   const { signal, concurrency = 8, run = (config) => graph.invoke(null, { ...config, durability: "sync" }) } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1) {
     throw new TypeError(`concurrency must be a whole number of at least 1, not ${concurrency}`);
   }
+  if (typeof run !== "function") throw new TypeError(`run must be a function that takes a config, not ${typeof run}`);
   const { hawser, prefix, ttl } = threads;
   const running = new Set<Promise<void>>();
   let alone = Promise.resolve();
@@ -176,7 +178,12 @@ export async function resume(threads: Threads, graph: Graph, options: ResumeOpti
       if (unknown && failures === 0) {
         console.warn(`hawserdb: not resuming ${own.name}, because this graph has no channel ${unknown}; give each graph a name`);
       }
-      if (takeover.config && !unknown) await run(takeover.config);
+      if (takeover.config && !unknown) {
+        await run(takeover.config);
+        if (!takeover.run && failures === 0) {
+          console.warn(`hawserdb: ${own.name} was not resumed, because run returned before it started the graph; await invoke`);
+        }
+      }
     } catch (error) {
       outcome = "failed";
       if (!own.signal.aborted) console.warn(`hawserdb: resuming ${own.name} has failed:`, error);

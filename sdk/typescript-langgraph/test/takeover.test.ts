@@ -88,6 +88,26 @@ it("leaves a thread that keeps crashing to a person", async () => {
   expect(await crashes()).toEqual(["dies"]);
 });
 
+it("rejects a graph of another saver, and invalid options", async () => {
+  const mine = saver();
+  const [graph, other] = [supervisor(mine, folder), supervisor(saver(), folder)];
+  const signal = AbortSignal.abort();
+  expect(() => mine.track(other)).toThrow("compiled with this saver");
+  await expect(mine.resume(other, { signal })).rejects.toThrow("compiled with this saver");
+  await expect(mine.resume(graph, { signal, run: "invoke" as never })).rejects.toThrow("run must be a function");
+  await expect(mine.resume(graph, signal as never)).rejects.toThrow("resume(graph, { signal })");
+});
+
+it("warns if run does not start the graph", async () => {
+  expect(await run("one")).toBe("SIGKILL");
+  const [mine, stop, warn] = [saver(), new AbortController(), vi.spyOn(console, "warn").mockImplementation(() => {})];
+  onTestFinished(() => warn.mockRestore());
+  const resuming = mine.resume(supervisor(mine, folder), { signal: stop.signal, run: async () => {} });
+  await until(async () => expect(warn).toHaveBeenCalledWith(expect.stringContaining("before it started the graph")));
+  stop.abort();
+  await resuming;
+});
+
 it("lets a process exit although its lease is open", async () => {
   expect(await run("exit")).toBe(0);
   expect(await labels("done")).not.toHaveProperty(["hawser.lease"]);

@@ -3,6 +3,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import itertools
 import json
 import operator
@@ -36,17 +38,22 @@ def test_the_agent_survives_its_crash(hawser: testing.Server, monkeypatch: pytes
     check_transcript(transcript, tmp_path, monkeypatch)
 
 
-def test_an_owned_thread_resumes_after_its_answer(hawser: testing.Server) -> None:
-    saver, config = HawserSaver(hawser, prefix="asking"), {"configurable": {"thread_id": "a"}}
+@pytest.mark.parametrize("is_owned", [False, True])
+def test_a_thread_resumes_after_its_answer(hawser: testing.Server, is_owned: bool) -> None:
+    prefix = f"asking-{is_owned}"
+    saver, config = HawserSaver(hawser, prefix=prefix), {"configurable": {"thread_id": "a"}}
     graph = builder_of(lambda _: {"messages": [interrupt("Send it?")]}).compile(checkpointer=saver)
-    with saver.own("a"):
+    block = functools.partial(saver.own, "a") if is_owned else contextlib.nullcontext
+    with block():
         graph.invoke({"messages": []}, config)
-    body = json.dumps({"version": hawser.agent("asking/a").show().head, "answer": "yes"}).encode()
-    request = urllib.request.Request(f"{hawser.url}/v1/answers/asking/a", body, {"Content-Type": "application/json"})
+    body = json.dumps({"version": hawser.agent(f"{prefix}/a").show().head, "answer": "yes"}).encode()
+    request = urllib.request.Request(f"{hawser.url}/v1/answers/{prefix}/a", body, {"Content-Type": "application/json"})
     urllib.request.urlopen(request, timeout=60).close()
     one_answer = types.SimpleNamespace(own=saver.own, answered=lambda: itertools.islice(saver.answered(), 1))
-    exec(blocks("langgraph.md", "python")[-1], {"saver": one_answer, "graph": graph})
-    assert graph.get_state(config).values["messages"] == ["yes"]
+    with block():
+        exec(blocks("langgraph.md", "python")[-1], {"saver": one_answer, "graph": graph})
+    with block():  # the sample must not prevent the thread's next turn
+        assert graph.invoke({"messages": ["next"]}, config)["messages"] == ["yes", "next"]
 
 
 def test_the_other_samples_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -226,6 +226,16 @@ def test_below_level_4_nothing_is_labelled(hawser, monkeypatch):
     assert list(saver.unfinished()) == []
 
 
+def test_mistakes_in_run_are_reported(saver, start, tmp_path, caplog):
+    graph = supervisor(saver, tmp_path)
+    with pytest.raises(TypeError, match="run must be a function"):
+        saver.resume(graph, run="invoke")
+    killed(start(crashing.crash, "t"))
+    with saver.resume(graph, run=lambda config: graph.stream(None, config)):  # the stream is never read
+        until(lambda: "run returned before it started the graph" in caplog.text)
+    assert calls(tmp_path, "t") == ["plan", "search", "read"]
+
+
 def test_resume_rejects_a_graph_of_another_saver(saver):
     with pytest.raises(Invalid, match="compiled with this saver"):
         saver.resume(echo(HawserSaver(saver.hawser)))

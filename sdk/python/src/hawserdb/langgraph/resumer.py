@@ -54,6 +54,8 @@ class Resumer:
             raise Invalid("the graph must be compiled with this saver as its checkpointer")
         if not isinstance(concurrency, int) or concurrency < 1:
             raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
+        if not callable(run):
+            raise TypeError(f"run must be a function that takes a config, not {type(run).__name__}")
         if loop is None and inspect.iscoroutinefunction(run):
             raise TypeError("run is a coroutine function; use aresume")
         self._saver, self._graph, self._run, self._concurrency, self._loop = saver, graph, run, concurrency, loop
@@ -138,6 +140,8 @@ class Resumer:
         except BaseException as error:  # not even sys.exit() in a node may stop the other threads
             if not grant.own.hold._reason:
                 reason = scrub(f"{type(error).__name__}: {error}")
+                if getattr(self._graph, "context_schema", None) and not isinstance(error, HawserError):
+                    reason += " (the crashed run's context is not stored; if the graph needs one, pass it in a run= function)"
                 log.warning("resuming %r has failed: %s", grant.own.name, reason, exc_info=not isinstance(error, HawserError))
                 postpone(grant.own, RETRY)
         finally:
@@ -158,6 +162,8 @@ class Resumer:
             asyncio.run_coroutine_threadsafe(self._run_async(config), self._loop).result()
         else:
             self._run(config)
+        if not takeover.has_begun and not takeover.grant.failures:
+            log.warning("%r was not resumed, because run returned before it started the graph; call invoke or await ainvoke", name)
 
     async def _run_async(self, config: RunnableConfig) -> None:
         if inspect.isawaitable(result := self._run(config)):
