@@ -309,6 +309,24 @@ func TestQueues_PurgeLeavesNoName(t *testing.T) {
 	}
 }
 
+// A rate outlasts a purged agent, without keeping the agent's limit key or prefix.
+func TestQueues_PurgeLeavesNoLimitKey(t *testing.T) {
+	q := newQueueTester(t, table.Level4)
+	labels := []string{"hawser.queue=acme", "hawser.topic=acme", "hawser.wake=0", "hawser.limit=tenant acme", "hawser.rate=1/3600000"}
+	q.do(q.saving("acme/a", labels...))
+	q.do(&claim.EndLease{Lease: q.wantClaims(q.claiming("acme", 1, "acme"), "acme/a").Due[0].Lease})
+	q.do(&history.Delete{Agent: agentID("acme/a"), Request: q.request("acme/a"), Purge: true})
+	for key, value := range stored(t, q.m) {
+		if key[0] == table.PrefixDueIndex && strings.Contains(fmt.Sprintf("%s %s", key, value), "acme") {
+			t.Errorf("%q = %q remains", key, value)
+		}
+	}
+	q.do(q.saving("acme/b", labels...))
+	q.wantClaims(q.claiming("acme", 1, "acme"))
+	q.stamp += int64(time.Hour)
+	q.wantClaims(q.claiming("acme", 1, "acme"), "acme/b")
+}
+
 // The backfill after an upgrade resumes across steps, and indexes every agent.
 func TestQueues_BackfillInSteps(t *testing.T) {
 	const runs, others = 600, 2500

@@ -33,17 +33,18 @@
 // # Keys
 //
 // All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is
-// "ns 0 prefix 0 key 0".
+// "ns 0 prefix 0 key 0". "digests" is "ns 0" and 16 bytes each of the SHA-256 of the prefix and of the
+// limit key, so that the records that outlast an agent keep no names.
 //
 //	a ns 0 name                 entry of an agent
 //	b ns 0 prefix               pending backfill; ns is empty for the whole cluster
-//	k limit                     claimed agents, rate and lanes of a limit key
+//	k digests                   claimed agents, rate and lanes of a limit key
 //	l limit topic 0 time name   agent in a lane
 //	m                           counters
 //	q queue                     counts of a queue
 //	t queue time name           agent on the timeline
 //	w lease 0 ns 0 name         agent that is due when the lease ends
-//	x time limit                unused limit key, by the time at which its rate stops mattering
+//	x time digests              unused limit key, by the time at which its rate stops mattering
 //	z queue time name           agent whose time was in the future when it was indexed
 //
 // The served prefixes of a namespace are one cached row under [table.PrefixServed].

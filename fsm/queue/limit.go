@@ -4,6 +4,7 @@
 package queue
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"github.com/hawserdb/hawser/fsm/table"
@@ -22,8 +23,8 @@ const (
 // limit is the stored state of one concurrency or rate limit. All agents of a prefix with the same
 // [hawser.LabelLimit], the limit key, share it.
 type limit struct {
-	// namespace, prefix and key identify the limit. They are stored in the record's database key,
-	// not in its value.
+	// namespace, prefix and key identify the limit. They are not stored in the record's value;
+	// see [limitKey].
 	namespace, prefix, key string
 	// running counts the claimed agents that have this limit key.
 	running uint64
@@ -86,9 +87,27 @@ func (l *limit) allows(b bounds) int64 {
 	return 0
 }
 
+// limitKey returns the storage key of a limit's record. A rate outlasts the agents that used it, so
+// the key contains only digests of the prefix and the limit key. Both may name a tenant
+// whose agents were purged.
+func limitKey(namespace, prefix, key string) []byte {
+	return append(limitsOf(namespace, prefix), digest(key)...)
+}
+
+// limitsOf returns the common beginning of the storage keys of all limits of a prefix.
+func limitsOf(namespace, prefix string) []byte {
+	return append(keyOf(familyLimit, namespace), digest(prefix)...)
+}
+
+// digest returns the first 16 bytes of the SHA-256 of text.
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return string(sum[:16])
+}
+
 func (x Index) limit(namespace string, e *entry) (*limit, error) {
 	l := &limit{namespace: namespace, prefix: e.prefix, key: e.limit}
-	_, err := x.load(keyOf(familyLimit, namespace, e.prefix, e.limit), l)
+	_, err := x.load(limitKey(namespace, e.prefix, e.limit), l)
 	return l, err
 }
 
@@ -108,7 +127,7 @@ func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) er
 			return err
 		}
 	}
-	key := keyOf(familyLimit, namespace, e.prefix, e.limit)
+	key := limitKey(namespace, e.prefix, e.limit)
 	if l.isUnused() && l.next <= x.State.Time {
 		x.Drop(key)
 		return nil

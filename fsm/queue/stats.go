@@ -123,14 +123,18 @@ func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) 
 // limit. woken gives, for each limit key, the number of agents whose wake time has passed since
 // they were indexed.
 func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited uint64, err error) {
-	list, left := keyOf(familyLimit, of.Namespace, of.Prefix), maxCounted
+	list, left := limitsOf(of.Namespace, of.Prefix), maxCounted
+	byDigest := make(map[string]uint64, len(woken))
+	for key, count := range woken {
+		byDigest[digest(key)] = count
+	}
 	err = x.Scan(list, table.KeyAfter(list), func(key, value []byte) (bool, error) {
 		l, err := table.Parse[limit](value)
 		if err != nil || len(key) == len(list) {
 			return false, damaged(key)
 		}
 		if i := l.laneOf(of.Topic); i >= 0 && l.allows(l.lanes[i].bounds) > now {
-			limited += l.lanes[i].ready + woken[string(key[len(list):len(key)-1])]
+			limited += l.lanes[i].ready + byDigest[string(key[len(list):])]
 		}
 		left--
 		return left > 0, nil
