@@ -15,7 +15,7 @@ from wait import until
 
 from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, _batch, durable
 from hawserdb._http import Transport
-from hawserdb._queue import Claimer, Topic
+from hawserdb._queue import Claimer, Topic, postpone
 from hawserdb.errors import from_problem
 
 
@@ -120,13 +120,29 @@ def test_an_answer_needs_two_requests(db, routes):
     assert job.run("a") == "b"
 
 
-def test_a_process_that_dies_before_its_first_save_is_counted(db):
+@pytest.mark.parametrize("successor", ["worker", "worker after a decline", "run"])
+def test_a_process_that_dies_before_its_first_save_is_counted(db, successor):
     job = durable.workflow(lambda run: db.agent("runs/a").load()["starts"])
     job.start("a")
     (grant,) = Claimer(db, "runs", 0.5).claim(1, [Topic(job._tagged_name)], 60)
     grant.own.hold._lose("the process has died")
+    if successor == "run":
+        assert job.run("a", hawser=Hawser(), ttl=60) == 2
+        return
+    if successor == "worker after a decline":
+        (grant,) = Claimer(db, "runs", 60).claim(1, [Topic(job._tagged_name)], 60)
+        postpone(grant.own, 0.01)
+        grant.release()
     with working(Hawser(), job):
         assert job.result("a", timeout=120) == 2
+
+
+def test_an_owner_that_released_a_run_without_a_save_is_not_counted(db):
+    job = durable.workflow(lambda run: db.agent("runs/a").load()["starts"])
+    job.start("a")
+    with db.agent("runs/a").claim(ttl=60):
+        pass
+    assert job.run("a", ttl=60) == 1
 
 
 def test_starting_a_run_again_is_not_recorded_as_a_refused_write(db):

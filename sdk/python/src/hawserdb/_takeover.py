@@ -40,6 +40,17 @@ def log_takeover(hold: Hold) -> None:
                 log.warning("this process is taking over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
 
 
+def follows_expired_claim(hold: Hold) -> bool:
+    """Report whether an owner that saved nothing has lost the agent by expiry, between its newest version and this claim."""
+    version = hold._grant.get("version")
+    # The grant and the end of a claim each add 1 to the epoch, so most claims need no request.
+    if not version or hold._epoch <= version["epoch"] + 2:
+        return False
+    with contextlib.suppress(HawserError):
+        return any(event.get("reason") == "expired" for event in _history(hold, since=version["created_at"]))
+    return False
+
+
 def _last_problem(hold: Hold, loss: Any) -> str:
     """Return a clause with the problem that an owner reported before its lease expired, or ""."""
     if loss.get("reason") != "expired" or not loss.get("since"):

@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._queue import LISTEN, RATE, Grant
+from .._takeover import follows_expired_claim
 from .._values import Values
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
@@ -198,7 +199,8 @@ class Journal:
         self._is_first_stale = True  # whether the document lacks a change of the questions or the STABLE fields
         self._last = b""  # the document's fields after the steps
         self._has_changed = False  # whether a record has changed since the last save
-        self._may_skip_count = self._has_expired = False  # see adopt
+        self._may_skip_count = False  # see adopt
+        self._has_expired: bool | None = None  # whether an earlier claim has expired before any save; None if unknown
         self._last_keys: Collection[str] = ()
         self._unsaved_attempt = "", math.inf  # the key of an attempt that began without a save, and when it began
 
@@ -268,22 +270,26 @@ class Journal:
     def adopt(self, grant: Grant) -> None:
         """Let a claim from a queue do the work of the saves that would begin and end an execution. Call it before any change."""
         self.claim.can_end_lease = True
-        if grant.version.labels.get(STATUS) != OPEN:
-            return
-        self._has_expired = grant.reason == "expired"
-        if not grant.failures:
+        is_open = grant.version.labels.get(STATUS) == OPEN
+        if grant.reason == "expired" or not grant.failures:  # otherwise a worker that declined the run has cleared the reason
+            self._has_expired = is_open and grant.reason == "expired"
+        if is_open and not grant.failures:
             self._update_document()
             self.claim.proved_at = grant.since
             self._may_skip_count = True
 
     def deaths(self) -> int:
         """Return the number of consecutive executions that died without progress. The last may have died before any save."""
-        return max(int(self.about.get("starts", 0)), int(self._has_expired))
+        if starts := int(self.about.get("starts", 0)):
+            return starts
+        if self._has_expired is None:
+            return int(follows_expired_claim(self.claim.own.hold))
+        return int(self._has_expired)
 
     def count_start(self, starts: int) -> bool:
         """Record the number of executions without progress, and report whether that needed a save.
 
-        The first execution under an adopted claim needs none. If its process dies, the queue reports the expired claim.
+        The first execution under an adopted claim needs none. If its process dies, the next owner finds the expired claim.
         """
         with self.changing:
             is_skipped = self._may_skip_count and starts == 1 and self._last == self._encode_last()
