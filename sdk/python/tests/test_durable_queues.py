@@ -155,6 +155,27 @@ def test_a_cluster_that_is_too_old_is_logged_once(db, monkeypatch, caplog):
     assert caplog.text.count("upgrade all nodes") == 1
 
 
+def test_a_worker_leaves_series_and_locks_to_older_workers_until_the_cluster_has_queues(db, monkeypatch):
+    paths, call, upgraded = [], db.call, threading.Event()
+
+    def like_an_old_node(method, path, **options):
+        if path == "queues/claim" and not upgraded.is_set():
+            paths.append(path)
+            raise HawserError("this node has no such route", code="unimplemented")
+        return call(method, path, **options)
+
+    monkeypatch.setattr(db, "call", like_an_old_node)
+    monkeypatch.setattr(_queue, "PAUSE", 0.1)
+    tick = durable.workflow(name="tick")(lambda run, period: None)
+    tick.every("tick", SECOND)
+    with working(db, tick):
+        until(lambda: len(paths) >= 5)
+        assert not list(db.agents("runs"))
+        assert not db.call("GET", "locks/runs/workflows/" + tick.full_name).json()["holders"]
+        upgraded.set()
+        until(lambda: any(run.state == "done" for run in durable.list("tick", ended=True)))
+
+
 def test_more_workers_make_no_more_calls(db, monkeypatch):
     calls, call = collections.Counter(), Transport.call
     job = durable.workflow(lambda run: [run.step(f"step {number}", int) for number in range(3)])

@@ -203,7 +203,7 @@ class Order:
     number: int
 
 
-def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog):
+def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog, monkeypatch):
     sale = durable.workflow(name="sale")(lambda run, order: "ignored the coupon")
     sale.start("a", Order(1))
     agent = db.agent("runs/a")
@@ -212,4 +212,6 @@ def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog):
     agent.save(state, labels=agent.show().version.labels)
     with working(db, sale):
         until(lambda: "leaving run 'a' to workers with different code" in caplog.text or durable.status("a").state != "open")
-    assert durable.status("a").state == "open"
+        assert durable.status("a").state == "open"
+        monkeypatch.setattr("hawserdb.durable.worker.DECLINE", 2)  # no other worker takes the run, so the field was removed
+        assert durable.result("a", timeout=120) == "ignored the coupon"

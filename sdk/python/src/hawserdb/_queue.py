@@ -13,6 +13,7 @@ import math
 import secrets
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -105,6 +106,8 @@ class Claimer:
         self._interrupt = Interrupt(now)
         self._stopped = threading.Event()
         self._logged = ""  # the code of the last error that was logged
+        self.accepted: Future[None] = Future()
+        """Done once the cluster has accepted a claim call, which shows that it has queues."""
 
     def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL) -> list[Grant]:
         """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
@@ -134,6 +137,8 @@ class Claimer:
             if interrupt.fired.is_set():
                 self._interrupt = Interrupt(now)
         self._logged = ""
+        if not self.accepted.done():
+            self.accepted.set_result(None)
         since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
         return [Grant(self._db, found, self._ttl, since, answer["time_ms"] / 1000) for found in answer.get("claims") or ()]
 

@@ -35,14 +35,15 @@ from .series_timer import TIMERS, SeriesTimer
 from .stopped import Stopped
 from .workflow import AnyWorkflow
 
-MAX_DECLINED = 100_000  # runs that the worker remembers having left to other workers
 PAUSE = 1.0  # seconds before a retry
 MIN_DELAY, MAX_DELAY = 0.2, 60.0  # seconds for which a run is postponed; half as long again each time
 GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
 LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
 RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
-DECLINE = 600.0  # seconds for which a run with unknown classes or fields is left to other workers
-YIELD = 3.0  # seconds for which a run of 0.1.0 is left to a worker with the same source file that started it
+# The cluster counts how often workers have postponed a run. With the delays above, these counts correspond to times.
+DECLINE = 22  # ten minutes, for which a run with unknown classes or fields is left to other workers
+YIELD = 6  # four seconds, for which a run of 0.1.0 is left to a worker with the same source file that started it
+LOG_EVERY = 15  # a declined run is logged at once, after three minutes, and then every 15 minutes
 
 
 class Worker:
@@ -70,7 +71,6 @@ class Worker:
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
         self._deadline = math.inf  # the end of the grace period
-        self._declined: dict[str, tuple[int, float]] = {}  # runs, each with its version and when it was first left to others
         self._timers = [
             SeriesTimer(hawser, workflow, series, self._stopped.is_set)
             for workflow in self._workflows
@@ -111,6 +111,8 @@ class Worker:
 
     def _maintain(self) -> None:
         """Hold the locks that show the workflows of this worker, and keep the timers of their series set."""
+        # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
+        concurrent.futures.wait([self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED)
         presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
         logged: dict[str, str] = {}  # the last error of each job
 
@@ -138,7 +140,8 @@ class Worker:
         """Claim due runs whenever the worker has capacity, and start a thread for each."""
         while offer := self._capacity.offer():
             try:
-                grants = self._claimer.claim(*offer)
+                # The first call does not wait for work, because _maintain waits for its response.
+                grants = self._claimer.claim(*offer) if self._claimer.accepted.done() else self._claimer.claim(*offer, wait=0)
             except HawserError as error:
                 log.warning("the worker cannot claim runs, retrying shortly: %s", error)
                 self._stopped.wait(PAUSE)
@@ -213,9 +216,8 @@ class Worker:
         found = self._known_as(grant.topic)
         same = [workflow for workflow in found if not journal.is_old or workflow._code == journal.about.get("code")]
         workflow = (same or found)[0]
-        if self._declines(grant, journal, workflow) or not (same or self._seconds_declined(grant) >= YIELD):
+        if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
             return _backoff(grant)
-        self._declined.pop(job.name, None)
         if _is_within_limit(grant, journal, workflow):
             self._execute(job, journal, workflow)
         return 0
@@ -239,7 +241,7 @@ class Worker:
             workflow._resume(journal, on_begin, self._runner, retry=False)
 
     def _declines(self, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
-        """Report whether this worker's code cannot take the arguments of a run, and log that once.
+        """Report whether this worker's code cannot take the arguments of a run, and log the reason.
 
         An unknown class or field may be new, or a deploy may have removed it. The worker assumes the latter
         if the run was in progress before the worker started, or if no other worker has taken the run for long.
@@ -247,27 +249,15 @@ class Worker:
         state, reason = journal.about, ""
         if refusal := workflow._refusal_of(state):
             reason = f"workflow {workflow.name!r} does not accept the run's arguments: {refusal}"
-        elif "starts" not in state or state.get("started_at", 0) >= self._started_at:
+        elif grant.failures < DECLINE and ("starts" not in state or state.get("started_at", 0) >= self._started_at):
             try:
                 for name in state.keys() & {"input", "keywords"}:
                     values_of(journal.format).check_restorable(name, state)
             except Invalid as error:
                 reason = f"the run's input{error.detail}"
-        if not reason:
-            return False
-        if not (seconds := self._seconds_declined(grant)):
+        if reason and grant.failures % LOG_EVERY == 0:
             log.warning("leaving run %r to workers with different code: %s", journal.id, reason)
-        return bool(refusal) or seconds < DECLINE
-
-    def _seconds_declined(self, grant: Grant) -> float:
-        """Return for how long this worker has left the current version of a run to other workers, or 0 the first time."""
-        version, since = self._declined.get(grant.own.name, (0, 0))
-        if version == grant.version.number:
-            return max(now() - since, MIN_DELAY)
-        if len(self._declined) >= MAX_DECLINED:
-            self._declined.clear()
-        self._declined[grant.own.name] = grant.version.number, now()
-        return 0
+        return bool(reason)
 
 
 def _backoff(grant: Grant) -> float:
