@@ -287,6 +287,9 @@ def test_bad_arguments_are_refused_at_once(hawser, agent):
     for options in ({"concurrency": 0}, {"ttl": 0}, {"step_limit": 0}, {"grace": -1}, {"start": object()}):
         with pytest.raises(Invalid):
             hawser.serve("chat", collect, **{"start": [], **options})
+    for option in ("step_limit", "grace"):
+        with pytest.raises(Invalid, match="number of seconds"):
+            hawser.serve("chat", collect, start=[], **{option: HOUR})
     for prefix in ("", "a//b"):
         with pytest.raises(Invalid):
             hawser.serve(prefix, collect, start=[])
@@ -295,6 +298,16 @@ def test_bad_arguments_are_refused_at_once(hawser, agent):
     for wake in (("tes", HOUR), ("test", 5), HOUR):
         with pytest.raises(Invalid, match="wake"):
             agent.save([], wake=wake)
+
+
+def test_create_on_an_old_node_asks_for_an_upgrade(agent, monkeypatch):
+    def like_an_old_node(*_, **__):
+        raise Invalid('POST "/v1/messages/chat/a": this route has no parameter "create"')
+
+    with monkeypatch.context() as patch:
+        patch.setattr(agent._db, "call", like_an_old_node)
+        with pytest.raises(Invalid, match="upgrade all nodes"):
+            agent.send(1, create=True)
 
 
 WORKER = """

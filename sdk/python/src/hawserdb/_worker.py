@@ -57,10 +57,10 @@ class Worker:
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
         if not isinstance(concurrency, int) or concurrency < 1:
             raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
-        if options["limit"] is not None and not options["limit"] > 0:
-            raise Invalid(f"step_limit must be above 0 or None, not {options['limit']!r}")
-        if not grace >= 0:
-            raise Invalid(f"grace must be at least 0, not {grace!r}")
+        if (limit := options["limit"]) is not None and not (isinstance(limit, int | float) and limit > 0):
+            raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
+        if not (isinstance(grace, int | float) and grace >= 0):
+            raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
         _state.encode(options["start"])
         prefix = checked_prefix(prefix)
         self._step, self._concurrency, self._grace, self._options = step, concurrency, min(grace, threading.TIMEOUT_MAX), options

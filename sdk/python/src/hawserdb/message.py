@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from . import _state
-from .errors import HawserError, NotFound
+from .errors import HawserError, Invalid, NotFound
 from .version import header_of, moment
 
 if TYPE_CHECKING:
@@ -135,6 +135,8 @@ class Sender:
                 self._session, self._sequence = secrets.token_hex(16), 0
             if isinstance(error, NotFound):
                 error.agent = agent
+            elif isinstance(error, Invalid) and 'no parameter "create"' in error.detail:
+                error.advice = "The option create needs feature level 4, so upgrade all nodes to 0.3.0 or later"
             raise
         self._sequence += 1
         return int(answer.json()["number"])
