@@ -122,7 +122,8 @@ func (f *forwardReader) Close() error {
 
 // itemsOf returns the waiting items of one agent.
 func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (found []hawser.Waiting, err error) {
-	owner, err := w.claims.Owner(&table.Agent{ID: id, AgentRecord: *rec})
+	a := &table.Agent{ID: id, AgentRecord: *rec}
+	owner, err := w.claims.Owner(a)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +132,7 @@ func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSu
 			return nil, err
 		}
 	}
-	asks, err := w.labelItems(id, rec.Live, owner != nil)
+	asks, err := w.headItems(a, owner != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -172,9 +173,10 @@ func (w *waitingScanner) effects(id hawser.AgentID, owner *claim.Holder) (found 
 	return found, err
 }
 
-// labelItems returns the crash or the question that the labels of the agent's head version
-// describe, if any.
-func (w *waitingScanner) labelItems(id hawser.AgentID, number uint64, isOwned bool) ([]hawser.Waiting, error) {
+// headItems returns the crash, the repeated failure or the question of the agent's head version, if
+// any.
+func (w *waitingScanner) headItems(a *table.Agent, isOwned bool) ([]hawser.Waiting, error) {
+	id, number := a.ID, a.Live
 	if number == 0 {
 		return nil, nil
 	}
@@ -195,12 +197,15 @@ func (w *waitingScanner) labelItems(id hawser.AgentID, number uint64, isOwned bo
 			text = "its process died during a run, and no process has resumed it"
 		}
 	}
-	if text == "" {
-		question, asks := alert.Labels(version.Labels).Question(id.Name)
-		if !asks {
-			return nil, nil
-		}
+	switch question, asks := alert.Labels(version.Labels).Question(id.Name); {
+	case text != "":
+	case asks:
 		kind, text = hawser.WaitingQuestion, question
+	default:
+		if text, _, err = alert.FailureText(w.tx, a, version); text == "" {
+			return nil, err
+		}
+		number = 0 // workers still retry the agent, so there is no crashed version to roll back
 	}
 	return []hawser.Waiting{{Kind: kind, Agent: id, Number: number, Since: table.Unix(version.Created), Text: text, Instance: version.Instance}}, nil
 }

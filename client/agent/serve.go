@@ -143,7 +143,7 @@ func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.
 func (s *Service[S]) end(ctx context.Context, a *activation, err error) {
 	var delay time.Duration
 	if err != nil {
-		delay = failureDelay(err, a.Failures)
+		delay = failureDelay(err, a.Failures+max(int(a.retries.Load())-1, 0)) // both counts include the attempt that saved last
 		if _, isStep := errors.AsType[*StepError](err); !isStep && !isPermanent(err) {
 			delay = firstRetry // an outage of the cluster is not the agent's fault
 		}

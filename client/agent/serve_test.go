@@ -172,8 +172,8 @@ func TestServe_Limits(t *testing.T) {
 	}
 }
 
-// Claim: an agent that fails, panics, ignores its messages or sends to a missing agent is retried with
-// growing delays. It does not block other agents, and loses no message.
+// Claim: an agent that fails (also after a save), panics, ignores its messages or sends to a missing
+// agent is retried with growing delays. It does not block other agents, and loses no message.
 func TestServe_Retries(t *testing.T) {
 	for name, misbehave := range map[string]agent.Step[tally]{
 		"error": func(ctx context.Context, t *agent.Turn[tally]) error {
@@ -182,6 +182,10 @@ func TestServe_Retries(t *testing.T) {
 		"panic":   func(context.Context, *agent.Turn[tally]) error { panic("bug") },
 		"ignores": func(context.Context, *agent.Turn[tally]) error { return nil },
 		"sends":   func(ctx context.Context, t *agent.Turn[tally]) error { t.Send("missing", nil); return hear(ctx, t) },
+		"saves": func(ctx context.Context, t *agent.Turn[tally]) error {
+			_, err := t.Save(ctx)
+			return errors.Join(err, hawser.ErrUnavailable)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {

@@ -30,7 +30,7 @@ const (
 const (
 	UnknownEffect = kindCount + iota // Key.Number is the revision at which the effect began
 	ServiceWait                      // Key.Number is the epoch of the owner's claim
-	Crashing                         // Key.Number is the version with [hawser.LabelCrashed]
+	Crashing                         // Key.Number is the version with [hawser.LabelCrashed], or the newest version when repeated failures were found
 	kindEnd
 )
 

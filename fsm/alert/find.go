@@ -60,8 +60,8 @@ func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err erro
 	if err != nil {
 		return Found{}, err
 	}
-	f.Owner = owner
-	for _, check := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects, f.crashing} {
+	f.agent, f.Owner = a, owner
+	for _, check := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects, f.crashing, f.failing} {
 		if err := check(head, owner); err != nil {
 			return Found{}, err
 		}
@@ -73,6 +73,7 @@ type finder struct {
 	Found
 	claims claim.Claims
 	id     hawser.AgentID
+	agent  *table.Agent
 	now    time.Time
 }
 

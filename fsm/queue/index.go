@@ -52,7 +52,7 @@ type attempts struct {
 	isPostponed bool
 	// notBefore is the end of the latest postponement. failures counts postponements and expired
 	// claims. Both are reset when the agent's newest version is no longer the one in the field
-	// version.
+	// version, or when a claim ends and leaves the agent with no due work.
 	notBefore         int64
 	failures, version uint64
 }
@@ -156,6 +156,9 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	}
 	if e.time, e.reason, err = x.dueTime(a.ID, head, r, e.attempts); err != nil || e.time == never {
 		return entry{}, 0, err
+	}
+	if old.isRunning && !e.isPostponed && e.expired == 0 && e.time > x.State.Time && e.time > e.notBefore {
+		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
 	if e.placement == old.placement {
 		e.isTimer, e.isLaned = old.isTimer, old.isLaned

@@ -18,7 +18,7 @@ export interface Waiting {
   agent: string;
   /** The id of the effect or transaction. */
   id?: string;
-  /** The number of the message, or of the version that contains the question or crashed. */
+  /** The number of the message, or of the version that contains the question or crashed. An agent that keeps failing has none. */
   number?: number;
   since: string;
   text?: string;

@@ -196,6 +196,8 @@ func WaitingCommand(env *cmdutil.Env) *cli.Command {
    crash         the process of a LangGraph thread died during a run:
                  call saver.resume(graph) in your program, or dismiss the run:
                  hawser state rollback AGENT VERSION
+                 if WHAT is empty, a served agent or a run keeps failing:
+                 search the workers' logs for its name
 
 PREFIX matches whole name segments: "crew" shows crew and crew/a, not crewman.
 

@@ -62,6 +62,7 @@ var agentChecks = []struct {
 	{"stalled runs", severityWarning, 1, (*agentScan).checkWorkers},
 	{"stalled agents", severityWarning, 1, (*agentScan).checkOwners},
 	{"runs without a worker", severityWarning, 1, (*agentScan).checkRuns},
+	{"served agents without a worker", severityWarning, 1, (*agentScan).checkServed},
 	{"work that waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
 	{"agent anomalies", severityHint, 1, (*agentScan).checkAnomalies},
 	{"save rates", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
@@ -106,11 +107,15 @@ func (s *agentScan) checkNamespace(ctx context.Context, namespace string, check 
 
 // agentFinding returns a finding about an agent, with the agent's name filled into the suggested commands.
 func (s *agentScan) agentFinding(name string, id hawser.AgentID, problem string) Finding {
-	var flags []string
-	if id.Namespace != cmp.Or(s.cfg.Namespace, hawser.DefaultNamespace) {
-		flags = []string{"--" + cmdutil.FlagNamespace, id.Namespace}
+	return newFinding(name, id.String(), problem).fill("AGENT", id.Name, s.namespaceFlags(id)...)
+}
+
+// namespaceFlags returns the flags that a suggested command needs to select an agent's namespace.
+func (s *agentScan) namespaceFlags(id hawser.AgentID) []string {
+	if id.Namespace == cmp.Or(s.cfg.Namespace, hawser.DefaultNamespace) {
+		return nil
 	}
-	return newFinding(name, id.String(), problem).fill("AGENT", id.Name, flags...)
+	return []string{"--" + cmdutil.FlagNamespace, id.Namespace}
 }
 
 // checkQuarantines finds quarantined agents by their recovery records, which exist only for agents
@@ -334,6 +339,31 @@ func (s *agentScan) checkRuns(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
+// checkServed finds served prefixes that have due agents and no worker.
+func (s *agentScan) checkServed(ctx context.Context, conn *client.Client) error {
+	queues, err := conn.Queues(ctx, "")
+	if errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrPermissionDenied) {
+		return nil // an older cluster has no queues, and the doctor reports missing permissions separately
+	}
+	s.addMissingWorkers(queues)
+	return err
+}
+
+// addMissingWorkers adds a finding for each served queue that has had a due agent for runSilence. A
+// worker either claims a due agent at once, or is busy with other agents of the queue.
+func (s *agentScan) addMissingWorkers(queues []hawser.Queue) {
+	for _, q := range queues {
+		if !q.Served || q.OldestWait < runSilence || q.Running > 0 || q.WaitingWorkers > 0 {
+			continue
+		}
+		id := hawser.AgentID{Namespace: q.Namespace, Name: q.Prefix}
+		d := newFinding("worker-missing", id.String(),
+			fmt.Sprintf("no worker serves the prefix %q, and its oldest due agent has waited for %s", q.Prefix, cmdutil.FormatDuration(q.OldestWait)))
+		d.Do = []string{"hawser queue list PREFIX   # shows the backlog; start the program that calls serve for this prefix"}
+		s.add(d.fill("PREFIX", q.Prefix, s.namespaceFlags(id)...))
+	}
+}
+
 func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error {
 	for w, err := range conn.Waiting(ctx, "") {
 		if err != nil {
@@ -343,7 +373,12 @@ func (s *agentScan) checkWaiting(ctx context.Context, conn *client.Client) error
 		case hawser.WaitingQuarantine: // checkQuarantines reports quarantines
 		case hawser.WaitingCrash:
 			problem := fmt.Sprintf("%s; its last save was %s ago", w.Text, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)))
-			s.add(s.agentFinding(alert.Crashing.String(), w.Agent, problem))
+			d := s.agentFinding(alert.Crashing.String(), w.Agent, problem)
+			if w.Number == 0 { // workers still retry the agent, so the commands for a crashed thread do not apply
+				d.Do = []string{"hawser message list AGENT   # shows the waiting messages; search the workers' logs for the agent's name"}
+				d = d.fill("AGENT", w.Agent.Name, s.namespaceFlags(w.Agent)...)
+			}
+			s.add(d)
 		case hawser.WaitingEffect:
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, cmdutil.FormatDuration(max(s.now.Sub(w.Since), 0)), w.Text)
 			s.add(s.agentFinding(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))

@@ -136,3 +136,39 @@ func TestAgentScan_ReportsTimeouts(t *testing.T) {
 		t.Errorf("not examined: %q", s.skipped)
 	}
 }
+
+// Claim: the doctor reports a served agent that keeps failing, and suggests no rollback for it.
+func TestAgentScan_FailingStep(t *testing.T) {
+	t.Parallel()
+	ctx, conn := t.Context(), hawsertest.StartCluster(t, 1).Client()
+	_, err := conn.Agent("chat/a").Save(ctx, []byte("{}"), client.WakeAt("chat", time.Time{}))
+	cmdtest.NoError(t, err)
+	for range 3 {
+		claims, err := conn.ClaimDue(ctx, client.DueRequest{Prefix: "chat", Serve: true, Max: 1, TTL: time.Minute, Wait: time.Minute})
+		if err != nil || len(claims) != 1 {
+			t.Fatalf("claimed %v: %v", claims, err)
+		}
+		cmdtest.NoError(t, claims[0].Postpone(ctx, time.Millisecond))
+		cmdtest.NoError(t, claims[0].Release(ctx))
+	}
+	s := &agentScan{counts: map[[2]string]int{}}
+	cmdtest.NoError(t, s.checkWaiting(ctx, conn))
+	cmdtest.NoError(t, s.checkServed(ctx, conn))
+	if found := s.findings(); len(found) != 1 || found[0].Name != "agent-crashed" || !strings.HasPrefix(found[0].Do[0], "hawser message list chat/a ") {
+		t.Errorf("%+v", found)
+	}
+}
+
+// Claim: the doctor reports a served prefix only if its agents have waited long and it has no worker.
+func TestAgentScan_ServedWithoutWorker(t *testing.T) {
+	s := &agentScan{counts: map[[2]string]int{}}
+	s.addMissingWorkers([]hawser.Queue{
+		{Namespace: "shop", Prefix: "left", Served: true, Due: 1, OldestWait: time.Minute},
+		{Namespace: "shop", Prefix: "busy", Served: true, Due: 1, OldestWait: time.Minute, Running: 1},
+		{Namespace: "shop", Prefix: "recent", Served: true, Due: 1, OldestWait: time.Second},
+		{Namespace: "shop", Prefix: "langgraph", Due: 1, OldestWait: time.Minute},
+	})
+	if found := s.findings(); len(found) != 1 || !strings.HasPrefix(found[0].Do[0], "hawser queue list left --namespace shop ") {
+		t.Errorf("%+v", found)
+	}
+}

@@ -75,10 +75,11 @@ var ProblemKinds = []condition.Kind{
 		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # after you have fixed the cause", More: "troubleshooting.md#agents-are-stuck",
 	},
 	{
-		Name: "agent-crashed", Help: "The process of a LangGraph thread died during a run, and no process has resumed the thread.",
-		Follows: "The run stays unfinished until a program resumes the thread or gives it new input.",
-		Do: "hawser agent waiting AGENT   # shows the version; call saver.resume(graph) in your program to resume such threads\n" +
-			"hawser state rollback AGENT VERSION   # leaves the run unfinished, and ends this finding",
+		Name: "agent-crashed", Help: "The process of a LangGraph thread died during a run, and no process has resumed the thread. " +
+			"Or the step of a served agent keeps failing, or workers keep returning a durable run to its queue; the workers' logs then give the reason.",
+		Follows: "The agent's work stays unfinished, and later messages wait.",
+		Do: "hawser agent waiting AGENT   # shows the version; call saver.resume(graph) in your program to resume a thread\n" +
+			"hawser state rollback AGENT VERSION   # leaves the thread's run unfinished, and ends this finding",
 		More: "reference/langgraph.md#takeover",
 	},
 	{

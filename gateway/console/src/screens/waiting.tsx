@@ -74,7 +74,7 @@ export function Waiting({ place }: { place: Place }) {
       {isComplete && all?.length === 0 && (
         <p class="empty">
           This page lists questions from agents, effects with an unknown outcome, unacknowledged transactions, quarantined agents,
-          and crashed threads.
+          crashed threads, and served agents that keep failing.
         </p>
       )}
       <ul class="needs">
@@ -181,9 +181,9 @@ const parts: Record<
     Form: QuarantineForm,
   },
   crash: {
-    cause: ({ agent, text }) => (
+    cause: ({ agent, number, text }) => (
       <>
-        <AgentLink name={agent} /> has crashed: {text}
+        <AgentLink name={agent} /> {number ? "has crashed" : "makes no progress"}: {text}
       </>
     ),
     summary: "Resume or dismiss",
@@ -376,6 +376,14 @@ function TransactionForm({ namespace, one, done }: ItemProps) {
 }
 
 function CrashForm({ namespace, one, done }: ItemProps) {
+  if (!one.number) {
+    return (
+      <p>
+        Workers retry this agent until an attempt succeeds. Search their logs for its name, and fix the cause. If a message causes
+        the failure, drop that message with <code>hawser message drop</code>.
+      </p>
+    );
+  }
   return (
     <Fields>
       <p>

@@ -1,0 +1,35 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// LabelRetries is the label in which workers count consecutive claims that saved a version but
+// finished no work. The index cannot count those claims, because every save resets its own count.
+const LabelRetries = "hawser.retries"
+
+// Failures returns the number of consecutive failed attempts of a served agent, or of an agent in a
+// queue of durable runs. head is the agent's newest version. Each postponement and each expired
+// claim counts as one failure.
+//
+// The result is 0 for all other agents, because their workers also postpone agents that are healthy.
+func (x Index) Failures(a *table.Agent, head *table.VersionRecord) (uint64, error) {
+	if !a.Indexed {
+		return 0, nil
+	}
+	e, err := x.entry(a.ID)
+	if err != nil || e.failures == 0 {
+		return 0, err
+	}
+	if e.prefix != Runs {
+		s, err := x.servedAbove(a.ID)
+		if err != nil || s == nil || s.wakeLabel != "" {
+			return 0, err
+		}
+	}
+	// The label already includes the attempt that saved head.
+	return e.failures + max(parseCount(head.Labels[LabelRetries]), 1) - 1, nil
+}
