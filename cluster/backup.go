@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -49,6 +50,9 @@ type Backup struct {
 	// IncrementalEvery is the interval between increments, or 0 to write only full archives. It must
 	// be at least one second, and less than Every.
 	IncrementalEvery time.Duration
+	// EncryptionKeyFile is the file with the key that encrypts the backups. If it is empty, the
+	// backups use the node's encryption key, if the node has one.
+	EncryptionKeyFile string
 }
 
 // Validate returns an error if the intervals are invalid.
@@ -91,8 +95,12 @@ func (n *Node) startBackup() {
 	if cfg.To == nil {
 		return
 	}
+	key := n.cfg.encryptionKey()
+	if cfg.EncryptionKeyFile != "" {
+		key = encryption.Source{File: cfg.EncryptionKeyFile}
+	}
 	n.backups = backup.Start(backup.Config{
-		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: n.cfg.encryptionKey().Read,
+		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: key.Read,
 		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
 		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement,

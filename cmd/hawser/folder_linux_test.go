@@ -433,7 +433,7 @@ func TestFolder_MovesToThreeNodes(t *testing.T) {
 }
 
 // Claim: the node of a folder with backup.yaml backs up all changes before it exits, and continues the
-// chain after its next start. A drill restores that chain.
+// chain after its next start. The backups are encrypted with the configured key. A drill restores them.
 func TestFolder_Increments(t *testing.T) {
 	t.Parallel()
 	f, backups := newTestFolder(t, "agents.hawser"), t.TempDir()
@@ -445,11 +445,21 @@ func TestFolder_Increments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	configure("backup-to: backups\n")
-	if got := execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "agent", "list"); got.code == 0 || !strings.Contains(got.stderr, "must be an absolute path") {
-		t.Errorf("%+v", got)
+	key, to := filepath.Join(t.TempDir(), "key"), "backup-to: "+backups+"\n"
+	for settings, want := range map[string]string{
+		"backup-to: backups":                "backup-to must be an absolute path",
+		to + "encryption-key-file: key":     "encryption-key-file must be an absolute path",
+		to + `encryption-key-file: ""`:      "is empty",
+		to + "encryption-key-file: " + key:  "no such file",
+		to + "encryption-key-command: true": "is not allowed",
+	} {
+		configure(settings + "\n")
+		if got := execute(t, f.bin, "", []string{"HAWSER_URL=" + f.url}, "agent", "list"); got.code == 0 || !strings.Contains(got.stderr, want) {
+			t.Errorf("%q: %+v", settings, got)
+		}
 	}
-	configure("backup-to: " + backups + "\nbackup-incremental-every: 1h\n")
+	execute(t, f.bin, "", nil, "secret", "generate", "-f", key)
+	configure(to + "backup-incremental-every: 1h\nencryption-key-file: " + key + "\n")
 	for _, name := range []string{"a", "b", "c"} {
 		node := f.attach("--idle", "2s")
 		f.hawser("state", "state", "save", name)
@@ -459,7 +469,16 @@ func TestFolder_Increments(t *testing.T) {
 		}
 		awaitFolderExit(t, node.PID)
 	}
-	got := execute(t, f.bin, "", nil, "backup", "drill", "--backup-to", backups)
+	files, err := filepath.Glob(filepath.Join(backups, "*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		if got := execute(t, f.bin, "", nil, "snapshot", "verify", file); !strings.Contains(got.stderr, "provide key") {
+			t.Errorf("%s is not encrypted: %+v", file, got)
+		}
+	}
+	got := execute(t, f.bin, "", nil, "backup", "drill", "--backup-to", backups, "--encryption-key-file", key)
 	if got.code != 0 || !strings.Contains(got.stdout, "restored 3 agents") || !strings.Contains(got.stdout, ".increment") {
 		t.Errorf("%+v", got)
 	}

@@ -4,6 +4,7 @@
 package foldercmd
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/servercmd"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // backupFile is the optional file in a folder that configures its scheduled backups.
@@ -20,7 +22,7 @@ const backupFile = "backup.yaml"
 
 // readBackup returns the backup settings of the folder at path. They are zero if the folder has no
 // backupFile.
-func readBackup(path string) (cluster.Backup, error) {
+func readBackup(ctx context.Context, path string) (cluster.Backup, error) {
 	file := filepath.Join(path, backupFile)
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return cluster.Backup{}, nil
@@ -28,6 +30,12 @@ func readBackup(path string) (cluster.Backup, error) {
 	b, err := servercmd.ReadBackupSettings(file)
 	if dir, ok := b.To.(backupstore.Directory); ok && !filepath.IsAbs(string(dir)) {
 		err = errors.New("backup-to must be an absolute path or the address of a bucket")
+	}
+	if b.EncryptionKeyFile != "" && !filepath.IsAbs(b.EncryptionKeyFile) {
+		err = errors.New("encryption-key-file must be an absolute path")
+	}
+	if err == nil {
+		_, err = encryption.Source{File: b.EncryptionKeyFile}.Read(ctx)
 	}
 	if err != nil {
 		return b, folder.Invalidf("%s: %v", file, err)

@@ -61,7 +61,7 @@ func serve(ctx context.Context, path string, idle time.Duration, version string)
 		return err
 	}
 	cfg := nodeConfig(s.log, version)
-	if cfg.Backup, err = readBackup(path); err == nil {
+	if cfg.Backup, err = readBackup(ctx, path); err == nil {
 		err = servercmd.ServeWhile(ctx, cfg, s.run)
 	}
 	if err != nil {

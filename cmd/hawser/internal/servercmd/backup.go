@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/configfile"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Defaults of the flags for scheduled backups.
@@ -46,10 +47,13 @@ func backupConfig(get func(string) string) (b cluster.Backup, errs []error) {
 	return b, nil
 }
 
-// ReadBackupSettings reads a configuration file that may contain only the settings of scheduled backups.
+// ReadBackupSettings reads a configuration file that may contain only the settings of scheduled
+// backups, including their key file. It rejects a key command, because opening a copied folder must
+// not run a program that the folder names.
 func ReadBackupSettings(path string) (cluster.Backup, error) {
 	values := map[string]string{
 		cmdutil.FlagBackupTo: "", cmdutil.FlagBackupEvery: defaultBackupEvery, flagBackupKeep: defaultBackupKeep, cmdutil.FlagBackupIncrementalEvery: "0",
+		cmdutil.FlagEncryptionKeyFile: "",
 	}
 	settings, errs := configfile.Read(path)
 	for _, s := range settings {
@@ -59,6 +63,9 @@ func ReadBackupSettings(path string) (cluster.Backup, error) {
 		} else if len(s.Values) > 0 {
 			values[s.Name] = s.Values[0]
 		}
+		if s.Name == cmdutil.FlagEncryptionKeyFile && values[s.Name] == "" { // an empty template variable must not disable encryption
+			errs = append(errs, configfile.LineError{Line: s.Line, Text: s.Name + " is empty; remove the line to write unencrypted backups"})
+		}
 	}
 	b, invalid := backupConfig(func(name string) string { return values[name] })
 	if err := errors.Join(append(errs, invalid...)...); err != nil {
@@ -67,5 +74,6 @@ func ReadBackupSettings(path string) (cluster.Backup, error) {
 	if b.To == nil {
 		return b, errors.New(cmdutil.FlagBackupTo + " is missing")
 	}
+	b.EncryptionKeyFile = config.ExpandHome(values[cmdutil.FlagEncryptionKeyFile])
 	return b, b.Validate()
 }
