@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -154,5 +155,17 @@ func TestEnvironment_DocumentedVariablesAreRead(t *testing.T) {
 	}
 	if checked < 500 {
 		t.Errorf("only %d variables were checked", checked)
+	}
+}
+
+// Claim: --check rejects a cache that cannot fit into memory, and reports an invalid backup interval
+// without claiming that the backup location is missing.
+func TestServer_CheckResources(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the node knows its memory only on Linux")
+	}
+	got := command(t, nil, "server", "--check", "--cache-size", "900TiB", "--backup-to", t.TempDir(), "--backup-incremental-every", "60")
+	if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "--cache-size 900TiB: must be less than") || strings.Contains(got.stderr, "--backup-to is not set") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -33,7 +33,8 @@ func availableMemory() int64 {
 // resourcesFromFlags returns the cache size and the copy rates, and all errors in their flags. A
 // flag that is not set gets a default that suits the machine.
 func resourcesFromFlags(c *cli.Context) (r cluster.Resources, errs []error) {
-	r = cluster.ResourcesFor(availableMemory(), runtime.GOMAXPROCS(0)) // GOMAXPROCS follows the cgroup's CPU quota
+	memory := availableMemory()
+	r = cluster.ResourcesFor(memory, runtime.GOMAXPROCS(0)) // GOMAXPROCS follows the cgroup's CPU quota
 	for _, s := range []struct {
 		flag, suffix string
 		value        *int64
@@ -49,6 +50,10 @@ func resourcesFromFlags(c *cli.Context) (r cluster.Resources, errs []error) {
 		} else {
 			*s.value = int64(n) //nolint:gosec // ParseSize returns at most 63 bits
 		}
+	}
+	if memory > 0 && r.CacheSize >= memory && c.String(flagCacheSize) != "" {
+		errs = append(errs, cmdutil.UsageErrorf("--%s %s: must be less than the %s of memory that the node may use",
+			flagCacheSize, c.String(flagCacheSize), cmdutil.FormatBytes(memory)))
 	}
 	return r, errs
 }

@@ -191,7 +191,7 @@ func checkServer(env *cmdutil.Env, c *cli.Context, cfg cluster.Config, errs []er
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
 	errs = append(errs, cfg.Check(ctx)...)
-	if cfg.Backup.To == nil && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep) || c.IsSet(cmdutil.FlagBackupIncrementalEvery)) {
+	if c.String(cmdutil.FlagBackupTo) == "" && (c.IsSet(cmdutil.FlagBackupEvery) || c.IsSet(flagBackupKeep) || c.IsSet(cmdutil.FlagBackupIncrementalEvery)) {
 		cmdutil.Notef(env.Stderr, "hawser: scheduled backups are disabled, because --%s is not set\n", cmdutil.FlagBackupTo)
 	}
 	if len(errs) == 0 {
