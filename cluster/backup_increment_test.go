@@ -152,6 +152,47 @@ func TestIncrements_LastAtStop(t *testing.T) {
 	})
 }
 
+// Claim: the unfinished increment of a killed writer delays the next increment by less than a long interval.
+func TestIncrements_AfterKilledWriter(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		const every = 50 * time.Second
+		b := startBackedUp(t, 1, cluster.Backup{Every: time.Hour, IncrementalEvery: every})
+		b.save()
+		b.await("the first archive")
+		unfinished := strings.TrimSuffix(b.list().Archives[0].Name, ".hawser") + ".1-2.increment.partial-1"
+		if err := os.WriteFile(filepath.Join(string(b.place), unfinished), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(every)
+		b.save()
+		time.Sleep(every - 5*time.Second)
+		if l := b.list(); len(l.UnfinishedIncrements) != 1 || len(l.Increments) != 1 {
+			t.Errorf("%+v", l)
+		}
+	})
+}
+
+// Claim: a node reports no failure if it must replace an archive within the second that names that archive.
+func TestIncrements_ArchiveInSameSecond(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		b := startBackedUp(t, 1, cluster.Backup{Every: time.Hour, IncrementalEvery: time.Second})
+		b.start()
+		archives := len(b.list().Archives)
+		time.Sleep(2*time.Second - time.Duration(time.Now().Nanosecond()) + 100*time.Millisecond)
+		unreadable := backupstore.Name(b.list().Archives[0].Cluster, time.Now())
+		if err := os.WriteFile(filepath.Join(string(b.place), unreadable), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b.save()
+		time.Sleep(3 * time.Second)
+		if l, failures := b.list(), metric(t, b.Node(0), "hawser_backup_failures_total"); len(l.Archives) != archives+2 || failures != 0 {
+			t.Errorf("%v failures, and the files %+v", failures, l)
+		}
+	})
+}
+
 // slowArchives is a directory in which a full archive takes 100 s.
 type slowArchives struct{ backupstore.Directory }
 

@@ -79,7 +79,8 @@ func (s *Schedule) pollIncrements(ctx context.Context) error {
 	if w.due.IsZero() || w.dueAfter != tip.Position {
 		w.due, w.dueAfter = time.Now(), tip.Position
 	}
-	growing := s.removeAbandoned(ctx, &w.uploads, l.UnfinishedIncrements, now, s.cfg.Incremental)
+	// Increments may overlap, so the node waits only briefly for a writer that may have been killed.
+	growing := s.removeAbandoned(ctx, &w.uploads, l.UnfinishedIncrements, now, minStallTimeout)
 	wait := time.Duration(2*before) * min(s.cfg.Incremental/pollsPerIncrement, maxPollInterval)
 	if !isHurried && (growing || time.Since(w.due) < wait) {
 		return nil

@@ -287,6 +287,10 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 	}
 	wait := time.Duration(2*before) * s.pollInterval()
 	if !s.due.IsZero() && time.Since(s.due) >= wait {
+		if backupstore.Name(s.cfg.Cluster(), l.now) == l.newest().Name { // names have a resolution of one second
+			sleep(ctx, time.Second, nil)
+			return true, nil
+		}
 		err := s.write(ctx)
 		return err == nil, err
 	}
