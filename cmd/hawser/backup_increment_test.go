@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/hawsertest"
@@ -134,12 +135,13 @@ func TestIncrements_Broken(t *testing.T) {
 	if err := os.WriteFile(c.files[2], file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c.fails(verify, filepath.Base(c.files[2]), lastGood)
+	c.fails(verify, filepath.Base(c.files[2]), lastGood, "pass "+c.files[1]+" to")
+	c.fails([]string{"snapshot", "purge", c.dir, "other-v3"}, filepath.Base(c.files[2]), "all other backups")
 	c.fails([]string{"snapshot", "restore", c.files[2]}, filepath.Base(c.files[2]), lastGood)
 	if err := os.Remove(c.files[2]); err != nil {
 		t.Fatal(err)
 	}
-	c.fails(verify, "missing between "+filepath.Base(c.files[1])+" and "+filepath.Base(c.files[3]), lastGood)
+	c.fails(verify, "missing between "+filepath.Base(c.files[1])+" and "+strings.TrimSuffix(filepath.Base(c.files[3]), ".increment"), lastGood)
 	c.run("snapshot", "verify", c.files[1])
 	c.run("backup", "now", "--incremental")
 	c.run(verify...)
@@ -147,6 +149,69 @@ func TestIncrements_Broken(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.fails([]string{"snapshot", "verify", c.files[1]}, "contains no full archive")
+}
+
+// Claim: "backup now --incremental" replaces a damaged last increment instead of continuing it.
+func TestIncrements_DamagedLast(t *testing.T) {
+	t.Parallel()
+	for _, isEncrypted := range []bool{true, false} { // truncation makes the header unreadable only if the file is encrypted
+		c := newManualChain(t)
+		last := c.files[3]
+		if !isEncrypted {
+			delete(c.env, "HAWSER_ENCRYPTION_KEY_FILE")
+			c.env["HAWSER_BACKUP_TO"] = t.TempDir()
+			c.run("backup", "now")
+			c.run("agent", "delete", "other-v2")
+			last = decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File
+		}
+		info, err := os.Stat(last)
+		cmdtest.NoError(t, err)
+		cmdtest.NoError(t, os.Truncate(last, info.Size()-10))
+		c.fails([]string{"snapshot", "verify", filepath.Dir(last)}, filepath.Base(last))
+		c.run("agent", "delete", "other-v1")
+		c.run("backup", "now", "--incremental")
+		if got := c.run("snapshot", "extract", filepath.Dir(last), "crew/a", "-f", "-"); got != "v3" {
+			t.Errorf("the agent has %q", got)
+		}
+	}
+}
+
+// Claim: "backup list" marks the increment after a missing backup, wherever that backup was in the chain.
+func TestIncrements_ListMarksGaps(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	delete(c.env, "HAWSER_ENCRYPTION_KEY_FILE")
+	dir := t.TempDir()
+	c.env["HAWSER_BACKUP_TO"] = dir
+	var files []string
+	for i := range 4 {
+		_, err := c.cluster.Client().Agent("crew/a").Save(t.Context(), []byte{byte(i)}, client.Overwrite())
+		cmdtest.NoError(t, err)
+		files = append(files, decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--incremental", "-o", "json")).File)
+	}
+	for i, missing := range files {
+		cmdtest.NoError(t, os.Rename(missing, missing+".moved"))
+		for _, v := range decode[[]snapshotcmd.BackupView](t, c.run("backup", "list", "-o", "json")) {
+			if want := i+1 < len(files) && v.Name == filepath.Base(files[i+1]); v.AfterGap != want {
+				t.Errorf("without %s, got %+v", missing, v)
+			}
+		}
+		cmdtest.NoError(t, os.Rename(missing+".moved", missing))
+	}
+}
+
+// Claim: a restore suggests --continues only if the archive contains the whole cluster.
+func TestRestore_SuggestsContinues(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	namespace := filepath.Join(t.TempDir(), "namespace.hawser")
+	c.run("snapshot", "save", namespace)
+	for file, want := range map[string]bool{c.files[1]: true, namespace: false} {
+		c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+		if got := command(t, c.env, "snapshot", "restore", file); got.code != cmdutil.ExitOK || strings.Contains(got.stderr, "--continues") != want {
+			t.Errorf("%s: %+v", file, got)
+		}
+	}
 }
 
 // Claim: "snapshot purge" removes an agent from all archives and increments in a backup directory,

@@ -151,7 +151,7 @@ func TestSnapshot_NoArchive(t *testing.T) {
 		}
 	}
 	want(t, cmdutil.ExitFailure, "no such file", "snapshot", "inspect", filepath.Join(dir, "none"))
-	want(t, cmdutil.ExitFailure, "not a regular file", "snapshot", "inspect", dir)
+	want(t, cmdutil.ExitFailure, "contains no archive", "snapshot", "inspect", dir)
 	if names := cmdtest.FilesIn(t, dir); !slices.Equal(names, []string{"cut.hawser"}) {
 		t.Errorf("files: %q", names)
 	}

@@ -235,7 +235,12 @@ func Newest(ctx context.Context, p Place, l Listing, until time.Time, secrets en
 func stateTime(ctx context.Context, p Place, f File, secrets encryption.Secrets) time.Time {
 	var end snapshot.Position
 	if f.IsIncrement() {
-		h, _ := IncrementHeader(ctx, p, f, secrets) // ignore the error; the caller gets it again if it opens the file
+		h, err := IncrementHeader(ctx, p, f, secrets)
+		if err != nil {
+			// Use the end of the second in the name, so that an archive of that second cannot hide
+			// the unreadable increment. The caller gets the error again if it opens the file.
+			return f.At.Add(time.Second - 1)
+		}
 		end = h.To
 	} else {
 		h, _ := ArchiveHeader(ctx, p, f, secrets) // ignore the error; the caller gets it again if it opens the file

@@ -46,7 +46,7 @@ Examples:
 				return err
 			}
 			views := []BackupView{}
-			complete, gaps := l.Archives, afterGaps(l)
+			complete, gaps := l.Archives, afterGaps(c.Context, store, l)
 			for _, f := range slices.Concat(l.Unfinished, l.UnfinishedIncrements, slices.SortedFunc(slices.Values(slices.Concat(complete, l.Increments)), backupstore.NewestFirst)) {
 				views = append(views, BackupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == "", f.IsIncrement(), gaps[f.Name]})
 			}
@@ -61,7 +61,7 @@ Examples:
 					name += " (unfinished)"
 				}
 				if v.AfterGap {
-					name += " (an earlier increment is missing)"
+					name += " (an earlier backup is missing)"
 				}
 				if empty[v.Name] {
 					name += " (empty)"
@@ -92,7 +92,7 @@ type BackupView struct {
 	Begun    time.Time `json:"begun"`
 	Size     int64     `json:"size"`
 	Complete bool      `json:"complete"`
-	// Incremental is set for an increment. AfterGap is set if the increment before it is missing.
+	// Incremental is set for an increment. AfterGap is set if the backup before it is missing.
 	Incremental bool `json:"incremental,omitempty"`
 	AfterGap    bool `json:"after_gap,omitempty"`
 }

@@ -81,14 +81,14 @@ func (r backupReader) open(path string) (*snapshot.Archive, func(), error) {
 	case err != nil:
 		return nil, nil, err
 	case store == nil && !r.until.IsZero():
-		return nil, nil, cmdutil.UsageErrorf("--%s applies to %s, which is neither a backup location nor a file that \"hawser backup list\" shows", flagUntil, path)
+		return nil, nil, cmdutil.UsageErrorf("--%s cannot be used with %s: specify the directory or bucket of the backups, or a file that \"hawser backup list\" shows", flagUntil, path)
 	case store == nil:
 		return OpenArchive(r.c.Context, path, r.secrets)
 	case f.Name != "" && r.until.IsZero() && !f.IsIncrement():
 		return OpenArchive(r.c.Context, path, r.secrets)
 	case f.Name == "" || !r.until.IsZero():
-		if f, err = r.newest(store, f.Cluster); errors.Is(err, errNoArchive) && !strings.HasPrefix(path, s3.Scheme) {
-			err = fmt.Errorf("%s is not a regular file: %w", path, err)
+		if f, err = r.newest(store, f.Cluster); errors.Is(err, errNoArchive) {
+			return nil, nil, cmdutil.WithHint(err, "specify an archive file, or the directory or bucket to which the cluster writes its backups")
 		}
 		if err != nil {
 			return nil, nil, cmdutil.WithHint(err, "\"hawser backup list\" shows the backups; you can specify any one of them as the file")
@@ -106,13 +106,24 @@ func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (*sn
 	}
 	chain, err := backupstore.OpenChain(r.c.Context, store, f, r.secrets, r.agents)
 	if broken, ok := errors.AsType[*backupstore.BrokenChainError](err); ok {
-		err = cmdutil.WithHint(err, "to use the last good backup, specify the file %s of %s", broken.LastGood.Name, store)
+		address := addressOf(store, broken.LastGood)
+		if strings.HasPrefix(address, s3.Scheme) {
+			address += ", with the bucket's parameters,"
+		}
+		err = cmdutil.WithHint(err, "to use the last good backup, pass %s to a \"hawser snapshot\" command;\n"+
+			"if the cluster is running, \"hawser backup now\" starts a new chain", address)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	cmdutil.Notef(r.env.Stderr, "hawser: applied %s to %s\n", cmdutil.Plural(len(chain.Files)-1, "increment"), chain.Files[0].Name)
 	return chain.Archive, func() { _ = chain.Close() }, nil
+}
+
+// addressOf returns the path or the bucket address of the backup f in store. A bucket address omits
+// its parameters.
+func addressOf(store backupstore.Place, f backupstore.File) string {
+	return strings.TrimSuffix(store.String(), "/") + "/" + f.Name
 }
 
 // newest returns the newest archive or increment of a cluster that is not later than r.until. The

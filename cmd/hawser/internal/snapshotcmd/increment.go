@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/backupstore"
@@ -50,8 +51,9 @@ func saveIncrement(env *cmdutil.Env, c *cli.Context, job saveJob, conn *client.C
 		saved.Revision, cmdutil.Escape(saved.File), saved.Size, tip.Length+1, tip.Base.Name)
 }
 
-// findTip returns the last archive of the newest chain that store holds for this cluster. A chain
-// is a full archive followed by its incremental archives.
+// findTip returns the last backup of the newest chain that store holds for this cluster. A chain is
+// a full archive followed by its increments. findTip skips damaged increments at the end of the
+// chain, so that the next increment replaces them.
 func findTip(ctx context.Context, conn *client.Client, store backupstore.Place, secrets encryption.Secrets) (backupstore.Tip, error) {
 	status, err := conn.Cluster().Status(ctx)
 	if err != nil {
@@ -61,11 +63,19 @@ func findTip(ctx context.Context, conn *client.Client, store backupstore.Place, 
 	if err != nil {
 		return backupstore.Tip{}, err
 	}
-	tip, err := backupstore.FindTip(ctx, store, l, status.MachineTime, backupstore.Tip{}, func(context.Context) (encryption.Secrets, error) { return secrets, nil })
-	if len(secrets) == 0 && errors.Is(tip.Unreadable, encryption.ErrLocked) { // never continue encrypted backups without encryption
-		return tip, tip.Unreadable
+	for {
+		tip, err := backupstore.FindTip(ctx, store, l, status.MachineTime, backupstore.Tip{}, func(context.Context) (encryption.Secrets, error) { return secrets, nil })
+		if len(secrets) == 0 && errors.Is(tip.Unreadable, encryption.ErrLocked) { // never continue encrypted backups without encryption
+			return tip, tip.Unreadable
+		}
+		if err != nil || !tip.Last.IsIncrement() {
+			return tip, err
+		}
+		if err := backupstore.VerifyIncrement(ctx, store, tip.Last, secrets); !errors.Is(err, hawser.ErrCorrupt) {
+			return tip, err
+		}
+		l.Increments = slices.DeleteFunc(l.Increments, func(f backupstore.File) bool { return f.Name == tip.Last.Name })
 	}
-	return tip, err
 }
 
 // whyFull returns the reason why no increment can follow tip, or "" if one can.
@@ -76,7 +86,7 @@ func whyFull(tip backupstore.Tip, secrets encryption.Secrets) string {
 	case tip.Unreadable != nil:
 		return "the newest archive cannot be read: " + tip.Unreadable.Error()
 	case tip.Position.Offset == 0:
-		return tip.Base.Name + " was written before all nodes supported increments"
+		return tip.Base.Name + " was written by an older release, or before the cluster's upgrade was finished"
 	case !tip.HasKey(secrets):
 		return tip.Base.Name + " is not encrypted with this key"
 	case tip.Length >= backupstore.LongChain:
@@ -117,12 +127,12 @@ func (j saveJob) writeIncrement(ctx context.Context, from exporter, store backup
 		saved.EncryptionKey = j.secrets[0].ID()
 	}
 	if h.To == h.From {
-		saved.File, saved.Size, saved.Incremental, saved.Unchanged = store.String()+"/"+tip.Last.Name, tip.Last.Size, tip.Last.IsIncrement(), true
+		saved.File, saved.Size, saved.Incremental, saved.Unchanged = addressOf(store, tip.Last), tip.Last.Size, tip.Last.IsIncrement(), true
 		return saved, nil
 	}
-	name := backupstore.IncrementOf(h).Name
-	saved.File = store.String() + "/" + name
-	err := backupstore.Write(ctx, store, name, j.secrets, func(out io.Writer) error {
+	f := backupstore.IncrementOf(h)
+	saved.File = addressOf(store, f)
+	err := backupstore.Write(ctx, store, f.Name, j.secrets, func(out io.Writer) error {
 		for {
 			pieces, err, more := next()
 			if !more || err != nil {
@@ -137,17 +147,25 @@ func (j saveJob) writeIncrement(ctx context.Context, from exporter, store backup
 	return saved, err
 }
 
-// afterGaps returns the names of the increments in l that follow a gap. Such an increment starts
-// later than the previous increment of its cluster ended, and no full archive was written between
-// the two.
-func afterGaps(l backupstore.Listing) map[string]bool {
+// afterGaps returns the names of the increments in l that continue neither another increment nor a
+// full archive of their cluster.
+func afterGaps(ctx context.Context, store backupstore.Place, l backupstore.Listing) map[string]bool {
 	gaps, last := map[string]bool{}, map[string]backupstore.File{}
 	for _, f := range slices.Backward(l.Increments) {
-		previous, ok := last[f.Cluster]
-		gaps[f.Name] = ok && f.From > previous.To && !slices.ContainsFunc(l.Archives, func(a backupstore.File) bool {
-			return a.Cluster == f.Cluster && !a.At.Before(previous.At.Add(-time.Second)) && !a.At.After(f.At.Add(time.Second))
+		previous := last[f.Cluster]
+		gaps[f.Name] = f.From > previous.To && !slices.ContainsFunc(l.Archives, func(a backupstore.File) bool {
+			// A purge may change the date of an archive by a second.
+			isBetween := !a.At.Before(previous.At.Add(-time.Second)) && !a.At.After(f.At.Add(time.Second))
+			return a.Cluster == f.Cluster && isBetween && mayContinue(ctx, store, a, f)
 		})
 		last[f.Cluster] = f
 	}
 	return gaps
+}
+
+// mayContinue reports whether the increment f can follow the archive a without a gap. It returns
+// true if the archive cannot be opened, for example because it is encrypted.
+func mayContinue(ctx context.Context, store backupstore.Place, a, f backupstore.File) bool {
+	h, err := backupstore.ArchiveHeader(ctx, store, a, nil)
+	return err != nil || h.Position.Offset >= f.From
 }

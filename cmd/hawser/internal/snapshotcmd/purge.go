@@ -100,7 +100,7 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 	l, err := backupstore.ListAll(c.Context, store, cluster, time.Time{})
 	files := slices.Concat(l.Increments, l.Archives)
 	if err == nil && len(files) == 0 {
-		err = fmt.Errorf("%s is not a regular file, and contains no backups", store)
+		err = fmt.Errorf("%s contains no backups", store)
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,8 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		}
 	}
 	if err != nil {
-		return err
+		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
+			"all other backups in %s are purged", store)
 	}
 	if i := slices.IndexFunc(ids, func(id hawser.AgentID) bool { return !found[id] }); i >= 0 {
 		msg := "no backup in " + store.String() + " contains the agent"

@@ -218,20 +218,21 @@ func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *cli
 		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+
 			"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
 	}
-	return printImported(env, c, view, a.Summary())
+	return printImported(env, c, view, a)
 }
 
-func printImported(env *cmdutil.Env, c *cli.Context, view importedView, s snapshot.Summary) error {
+func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snapshot.Archive) error {
 	if cmdutil.WantsJSON(c) {
 		return env.WriteJSON(view)
 	}
+	s := a.Summary()
 	s.Tokens, s.Rules = uint64(view.Tokens), uint64(view.Rules)
 	verb := "restored"
 	if view.DryRun {
 		verb = "would restore"
 	}
 	_, err := fmt.Fprintf(env.Stdout, "%s %s with %s\n", verb, agentCount(view.Agents, view.Deleted), contentText(s))
-	if view.Continues == "" && !view.DryRun {
+	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
 		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
 			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
 	}
