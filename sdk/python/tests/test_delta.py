@@ -13,7 +13,7 @@ from relay import Relay
 from seed import chosen_seed
 
 from hawserdb import Agent, Hawser, testing
-from hawserdb._delta import CONTENT_TYPE, apply, encode
+from hawserdb._delta import CONTENT_TYPE, apply, common_prefix, copies_at, encode
 
 MESSAGES = [{"n": n, "text": random.Random(n).randbytes(100).hex()} for n in range(200)]
 BASE = json.dumps({"step": 1, "messages": MESSAGES, "mood": "calm"}).encode()
@@ -53,6 +53,24 @@ def test_a_node_makes_the_state_of_a_delta(agent: Agent, name: str) -> None:
     assert delta is not None
     assert len(delta) <= most
     save_delta(agent, base, new, delta)
+
+
+def test_common_prefix_finds_the_first_difference() -> None:
+    base = BASE[:2100]
+    for at in range(len(base)):
+        other = base[:at] + bytes([base[at] ^ (1 << at % 8)]) + base[at + 1 :]
+        assert common_prefix(base, other) == common_prefix(base, base[:at]) == common_prefix(base[:at], base) == at
+
+
+def test_wrong_hints_do_not_change_the_result() -> None:
+    rng, new = random.Random(chosen_seed()), b"new" + BASE[:9000] + b"other" + BASE[9000:]
+    assert copies_at(BASE, new, [(0, 3), (100, 103), (9000, 9000), (9000, 9008)]) == [(0, 3, 9000), (9000, 9008, len(BASE) - 9000)]
+    for _ in range(100):
+        offsets = [rng.randrange(len(BASE) + 500) for _ in range(rng.randrange(5))]
+        hints = [(at, at + rng.choice([0, 3, 8])) for at in offsets]
+        delta = encode(BASE, new, copies_at(BASE, new, hints))
+        assert delta is not None
+        assert apply(BASE, delta) == new
 
 
 def test_a_node_makes_the_state_of_any_delta(hawser: testing.Server, agent: Agent) -> None:

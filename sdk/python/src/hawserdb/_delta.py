@@ -13,9 +13,11 @@ from ._crc32c import crc32c
 CONTENT_TYPE = "application/vnd.hawser.delta"
 ANCHOR = 16  # bytes that are matched to resynchronize after a change
 REACH = 16  # bytes from a change to the first anchor; each further anchor is four times as far
+BLOCK = 256  # bytes of the smallest range that is compared at once
 MAX_INSERTED = 1 << 20  # max inserted bytes
 MAX_COPIES = 1000  # finding this many copies takes 30 ms
-MIN_SEARCHED = 1 << 10  # bytes between two known copies below which the encoder does not search for more
+MIN_HINTED = 128  # bytes of the shortest copy that a hint yields
+MIN_SEARCHED = 2 << 10  # bytes between two known copies below which the encoder does not search for more
 
 
 class Copy(NamedTuple):
@@ -80,6 +82,16 @@ def common_prefix(a: bytes, b: bytes) -> int:
     return _match_length(a, 0, b, 0)
 
 
+def copies_at(base: bytes, new: bytes, hints: Sequence[tuple[int, int]]) -> list[Copy]:
+    """Return the copies that start at pairs of offsets in ``base`` and ``new``. Offsets at which the bytes differ are ignored."""
+    copies, done = [], 0
+    for source, target in hints:
+        if target >= done and (size := _match_length(base, source, new, target)) >= MIN_HINTED:
+            copies.append(Copy(source, target, size))
+            done = target + size
+    return copies
+
+
 def _copies(base: bytes, new: bytes, known: Sequence[Copy]) -> Iterator[Copy]:
     """Yield the known copies and those that a search finds between them."""
     at = done = 0
@@ -122,16 +134,20 @@ def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, i
 
 def _match_length(a: bytes, i: int, b: bytes, j: int) -> int:
     """Return the length of the common prefix of a[i:] and b[j:]."""
-    same, step, is_near = 0, 32, False
+    same, step, is_near = 0, BLOCK, False
     limit, view = min(len(a) - i, len(b) - j), memoryview(b)  # slicing a view does not copy
-    while step and same < limit:
+    while step >= BLOCK and same < limit:
         size = min(step, limit - same)
         if a.startswith(view[j + same : j + same + size], i + same):
             same += size
         else:
             is_near = True
         step = step // 2 if is_near else step * 2
-    return same
+    if same >= limit:
+        return same
+    size = min(BLOCK, limit - same)  # this block contains the first difference, which is the highest bit of the XOR
+    bits = int.from_bytes(a[i + same : i + same + size], "big") ^ int.from_bytes(b[j + same : j + same + size], "big")
+    return same + size - (bits.bit_length() + 7) // 8
 
 
 def _uvarint(number: int) -> bytes:

@@ -10,6 +10,7 @@ import hashlib
 import os
 import threading
 import weakref
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from . import _delta, _layout, _state
@@ -96,13 +97,14 @@ class SaveCache:
         sha256.update(view[same:])
         return sha256.digest()
 
-    def delta(self, head: int, data: bytes, *, may_search: bool) -> bytes | None:
+    def delta(self, head: int, data: bytes, *, may_search: bool, hints: Sequence[tuple[int, int]] = ()) -> bytes | None:
         """Return a delta from version ``head`` to a state, or None.
 
-        Unless ``may_search`` is set, the result is None if :meth:`encode` has copied nothing from that version.
+        Unless ``may_search`` is set, the result is None if :meth:`encode` has copied nothing from that version. ``hints`` are
+        pairs of offsets at which the two states probably begin to be equal.
         """
         (number, base), last = self.base, self._encoded
-        copies = last.copies if last and last.data is data and last.previous is base else ()
+        copies = last.copies if last and last.data is data and last.previous is base else _delta.copies_at(base, data, hints)
         return _delta.encode(base, data, copies) if base and number == head and (copies or may_search) else None
 
     def keep(self, number: int, data: bytes, *, may_search: bool) -> None:

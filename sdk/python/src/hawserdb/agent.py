@@ -13,7 +13,7 @@ import json
 import logging
 import math
 import secrets
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, overload
 
@@ -164,8 +164,9 @@ class Agent:
         schema: str = "",
         overwrite: bool = False,
         messages: Messages = NO_MESSAGES,
+        hints: Sequence[tuple[int, int]] = (),
     ) -> Version:
-        """Save bytes of any content type, as :meth:`save` does."""
+        """Save bytes of any content type, as :meth:`save` does. ``hints`` are passed to :meth:`SaveCache.delta`."""
         if overwrite and messages:
             raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
         digest = self._cache.sha256(data)
@@ -181,7 +182,7 @@ class Agent:
         def write() -> Version:
             if messages:
                 return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages)])[0]
-            return self._made(self._put(data, headers, overwrite), data)
+            return self._made(self._put(data, headers, overwrite, hints), data)
 
         this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages)
         try:
@@ -200,10 +201,10 @@ class Agent:
                 raise
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
 
-    def _put(self, data: bytes, headers: dict[str, str], overwrite: bool) -> Answer:
+    def _put(self, data: bytes, headers: dict[str, str], overwrite: bool, hints: Sequence[tuple[int, int]]) -> Answer:
         """Send a state, or a delta against the previous state."""
         base = self._cache.base[1]
-        delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base))
+        delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
         if delta is None:
             return self._write("PUT", data, headers, overwrite)
         headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
@@ -230,7 +231,8 @@ class Agent:
         condition = self._condition()
         if overwrite:
             condition = self._latest()
-        all_headers = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence(), **self._claim_headers}
+        key = headers.get("Idempotency-Key") or secrets.token_hex(16)
+        all_headers = {"Idempotency-Key": key, **headers, **condition, **self._fence(), **self._claim_headers}
         if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
             return cast("Answer", self._batcher.send(method, path + self.name, query, all_headers, data))
         return self._db.call(method, path + self.name, query=query, headers=all_headers, body=data, write=True, wait=wait)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import datetime
 import functools
 import re
+import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -19,7 +20,8 @@ LAST_SAVE = "hawser.last-save"  # on a version that a transaction created: the n
 
 def moment(text: str) -> datetime.datetime:
     """Parse a node's timestamp, truncated to microseconds."""
-    text = re.sub(r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00"))
+    if sys.version_info < (3, 11):  # later versions accept "Z" and any number of digits
+        text = re.sub(r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00"))
     return datetime.datetime.fromisoformat(text)
 
 

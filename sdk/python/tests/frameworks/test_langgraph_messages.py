@@ -131,9 +131,10 @@ def describe(items):
     ]
 
 
-@pytest.mark.parametrize("max_bytes", [_messages.MAX_BYTES, 8000])
+@pytest.mark.parametrize(("max_bytes", "group"), [(_messages.MAX_BYTES, _messages.GROUP), (_messages.MAX_BYTES, 3), (8000, 2)])
 @pytest.mark.parametrize("name", SERIALIZERS)
-def test_the_cache_changes_no_result(name, max_bytes, monkeypatch):
+def test_the_cache_changes_no_result(name, max_bytes, group, monkeypatch):
+    monkeypatch.setattr(_messages, "GROUP", group)
     monkeypatch.setattr(_messages, "MAX_BYTES", max_bytes)
     serde = SERIALIZERS[name]
     inner = serde.serde if isinstance(serde, EncryptedSerializer) else serde
@@ -154,9 +155,19 @@ def test_the_cache_changes_no_result(name, max_bytes, monkeypatch):
                 change(rng, loaded)  # this must not affect later results
 
 
-def test_a_list_that_needs_pickle_is_pickled_whole():
+def test_an_unchanged_list_is_handled_in_groups(monkeypatch):
+    serde, items = SERIALIZERS["default"], [HumanMessage(str(number)) for number in range(3 * _messages.GROUP + 1)]
+    load(serde, dump(serde, items))
+    for name in ("_fingerprint", "_build"):
+        monkeypatch.setattr(_messages, name, mock.Mock(wraps=getattr(_messages, name)))
+    assert load(serde, dump(serde, items)) == items
+    assert (_messages._fingerprint.call_count, _messages._build.call_count) == (4, 4)
+
+
+@pytest.mark.parametrize("count", [1, 20])
+def test_a_list_that_needs_pickle_is_pickled_whole(count):
     serde = SERIALIZERS["pickle fallback"]
-    items = [HumanMessage("a"), ToolMessage("b", tool_call_id="call", artifact=Opaque())]
+    items = [HumanMessage("a"), ToolMessage("b", tool_call_id="call", artifact=Opaque())] * count
     saved = dump(serde, items)
     assert (saved.kind, *saved.pieces) == serde.dumps_typed(items)
     assert describe(load(serde, saved)) == describe(items)

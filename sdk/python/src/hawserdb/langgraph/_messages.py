@@ -7,19 +7,26 @@ The msgpack of a list is a header followed by the msgpack of each item. The cach
 msgpack and back. A fingerprint encodes the message's class name and fields directly, which is much cheaper than
 LangGraph's way through pydantic. The cache holds only bytes, so it shares no mutable object with the application, and
 a message that is changed in place gets another fingerprint.
+
+The cache also has entries for groups of consecutive messages, so that a long list needs few steps in Python.
 """
 
 from __future__ import annotations
 
-from typing import Any
+import operator
+from collections.abc import Sequence
+from typing import Any, TypeVar
 
 import ormsgpack
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
+T = TypeVar("T")
+
+GROUP = 16  # messages in a group
 MAX_BYTES = 64 << 20  # memory of the cache, which all savers in the process share
-MAX_FINGERPRINT = 32 << 10  # bytes; a larger message is mostly text, which serializes as fast as it is compared
+MAX_FINGERPRINT = 32 << 10  # bytes per message; a larger one is mostly text, which serializes as fast as it is compared
 OVERHEAD = 256  # approximate bytes of memory for an entry, without its contents
 
 _MSGPACK = "msgpack"
@@ -34,7 +41,8 @@ _EXACT = (
     | ormsgpack.OPT_PASSTHROUGH_UUID
 )
 _CLASSES: dict[str, type[BaseMessage]] = {cls.__name__: cls for cls in (AIMessage, HumanMessage, SystemMessage, ToolMessage)}
-_SUPPORTED = frozenset(_CLASSES.values())  # a subclass may have its own serializers and validators
+_NAMES = {cls: name for name, cls in _CLASSES.items()}  # a subclass may have its own serializers and validators
+_extra_of = operator.attrgetter("__pydantic_extra__")
 _EXT8, _EXT16, _EXT32, _ARRAY16, _ARRAY32 = 0xC7, 0xC8, 0xC9, 0xDC, 0xDD  # type codes of msgpack
 
 
@@ -44,7 +52,12 @@ class _Entry:
     def __init__(self, fingerprint: bytes, data: bytes) -> None:
         self.fingerprint, self.data = fingerprint, data
         self.round_trips = False
-        """Whether parsing ``data`` is known to return the message that ``fingerprint`` describes."""
+        """Whether parsing ``data`` is known to return the messages that ``fingerprint`` describes."""
+
+    @property
+    def size(self) -> int:
+        """The approximate bytes of memory that the entry uses."""
+        return len(self.fingerprint) + len(self.data) + OVERHEAD
 
 
 class _Cache:
@@ -67,7 +80,7 @@ class _Cache:
 
     def add(self, entry: _Entry) -> None:
         """Add an entry. If the new generation is full, drop the old one."""
-        size = len(entry.fingerprint) + len(entry.data) + OVERHEAD
+        size = entry.size
         if self._size + size > MAX_BYTES // 2:
             self._old, self._new, self._size = self._new, {}, 0
         self._size += size
@@ -79,33 +92,70 @@ _cache = _Cache()
 
 def dumps_typed(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
     """Return the same result as ``serde.dumps_typed``."""
-    if type(value) is not list or _SUPPORTED.isdisjoint(map(type, value)) or not _is_standard(serde):
+    if type(value) is not list or _NAMES.keys().isdisjoint(map(type, value)) or not _is_standard(serde):
         return serde.dumps_typed(value)
-    parts, budget = [], MAX_BYTES // 2
-    for item in tuple(value):
+    items = value.copy()
+    data = _ListWriter(serde).write(_groups(items))
+    return serde.dumps_typed(value) if data is None else (_MSGPACK, b"".join([_list_header(len(items)), *data]))
+
+
+class _ListWriter:
+    """Serializes the items of one list."""
+
+    def __init__(self, serde: SerializerProtocol) -> None:
+        self._serde = serde
         # A list that exceeds one generation would evict its own entries, so only its beginning uses the cache.
-        fingerprint = _fingerprint(item) if budget > 0 else None
-        if fingerprint and (entry := _cache.get(fingerprint) or _add(serde, fingerprint)):
-            parts.append(entry.data)
-            budget -= len(fingerprint) + len(entry.data) + OVERHEAD
-            continue
-        kind, data = serde.dumps_typed([item])
-        if kind != _MSGPACK:  # the serializer has fallen back to pickle
-            return serde.dumps_typed(value)
-        parts.append(data[1:])
-    return _MSGPACK, b"".join([_list_header(len(parts)), *parts])
+        self._budget = MAX_BYTES // 2
+
+    def write(self, groups: list[list[Any]]) -> list[bytes] | None:
+        """Return the msgpack of each group, or None if the serializer has fallen back to pickle."""
+        parts = []
+        for group in groups:
+            fingerprint = _fingerprint(group) if self._budget > 0 else None
+            if fingerprint and (entry := _cache.get(fingerprint) or self._add(fingerprint)):
+                parts.append(entry.data)
+                self._budget -= entry.size
+            elif (data := self._serialize(group)) is not None:
+                parts.append(data)
+            else:
+                return None
+        return parts
+
+    def _add(self, fingerprint: bytes) -> _Entry | None:
+        """Serialize messages and cache them. Return None if they cannot be cached."""
+        try:
+            messages = _build(fingerprint)  # another thread may be changing the originals
+        except ormsgpack.MsgpackDecodeError:  # a message contains an ormsgpack.Ext
+            return None
+        if (data := self._serialize(messages)) is None:
+            return None
+        _cache.add(entry := _Entry(fingerprint, data))
+        return entry
+
+    def _serialize(self, group: list[Any]) -> bytes | None:
+        if len(group) > 1:
+            parts = self.write([[item] for item in group])
+            return None if parts is None else b"".join(parts)
+        kind, data = self._serde.dumps_typed(group)
+        return data[1:] if kind == _MSGPACK else None
 
 
 def loads_typed(serde: SerializerProtocol, kind: str, data: bytes) -> Any:
     """Return the same result as ``serde.loads_typed``."""
     parts = _split(data) if kind == _MSGPACK and _is_standard(serde) else []
-    entries = list(map(_cache.get, parts))
-    if not any(entries):
+    groups = [(group, _cache.get(b"".join(group))) for group in _groups(parts)]
+    if not any(entry for _, entry in groups) and not any(map(_cache.get, parts)):
         return serde.loads_typed((kind, data))
-    return [
-        _build(entry.fingerprint) if entry and entry.round_trips else _parse(serde, part, entry)
-        for part, entry in zip(parts, entries, strict=True)
-    ]
+    items = []
+    for group, entry in groups:
+        items += _parse(serde, group, entry)
+    return items
+
+
+def _groups(items: list[T]) -> list[list[T]]:
+    """Split a list into full groups. Each remaining item forms a group of its own."""
+    end = len(items) - len(items) % GROUP
+    return [items[at : at + GROUP] for at in range(0, end, GROUP)] + [[item] for item in items[end:]]
 
 
 def _is_standard(serde: SerializerProtocol) -> bool:
@@ -113,48 +163,44 @@ def _is_standard(serde: SerializerProtocol) -> bool:
     return type(serde) is JsonPlusSerializer and not getattr(serde, "_custom_unpack_ext_hook", True)
 
 
-def _fingerprint(item: Any) -> bytes | None:
-    """Return the fingerprint of a message, or None if the item cannot be cached."""
-    if type(item) not in _SUPPORTED:
+def _fingerprint(items: Sequence[Any]) -> bytes | None:
+    """Return the fingerprint of consecutive messages, or None if the items cannot be cached."""
+    names = [*map(_NAMES.get, map(type, items))]
+    if None in names:
         return None
     try:
-        fingerprint = ormsgpack.packb([type(item).__name__, item.__dict__, item.__pydantic_extra__], option=_EXACT)
+        fingerprint = ormsgpack.packb([names, [*map(vars, items)], [*map(_extra_of, items)]], option=_EXACT)
     except ormsgpack.MsgpackEncodeError:
         return None
-    return fingerprint if len(fingerprint) <= MAX_FINGERPRINT else None
+    return fingerprint if len(fingerprint) <= MAX_FINGERPRINT * len(items) else None
 
 
-def _build(fingerprint: bytes) -> BaseMessage:
-    """Return a new message from a fingerprint, without validation."""
-    name, fields, extra = ormsgpack.unpackb(fingerprint)
-    message, assign = object.__new__(_CLASSES[name]), object.__setattr__
-    assign(message, "__dict__", fields)
-    assign(message, "__pydantic_extra__", extra)
-    assign(message, "__pydantic_fields_set__", {*fields, *extra} if extra else set(fields))
-    assign(message, "__pydantic_private__", None)
-    return message
+def _build(fingerprint: bytes) -> list[Any]:
+    """Return new messages from a fingerprint, without validation."""
+    messages, new, assign = [], object.__new__, object.__setattr__
+    for name, fields, extra in zip(*ormsgpack.unpackb(fingerprint), strict=True):
+        messages.append(message := new(_CLASSES[name]))
+        assign(message, "__dict__", fields)
+        assign(message, "__pydantic_extra__", extra)
+        assign(message, "__pydantic_fields_set__", {*fields, *extra} if extra else set(fields))
+        assign(message, "__pydantic_private__", None)
+    return messages
 
 
-def _add(serde: SerializerProtocol, fingerprint: bytes) -> _Entry | None:
-    """Serialize a message and cache it. Return None if the message cannot be cached."""
-    try:
-        message = _build(fingerprint)  # another thread may be changing the original
-    except ormsgpack.MsgpackDecodeError:  # the message contains an ormsgpack.Ext
-        return None
-    kind, data = serde.dumps_typed(message)
-    if kind != _MSGPACK:
-        return None
-    _cache.add(entry := _Entry(fingerprint, data))
-    return entry
-
-
-def _parse(serde: SerializerProtocol, data: bytes, entry: _Entry | None) -> Any:
-    """Parse one item, and record in its entry whether :func:`_build` returns an equal message."""
-    item = serde.loads_typed((_MSGPACK, data))
-    if entry and _fingerprint(item) == entry.fingerprint:
-        names = {*item.__dict__, *(item.__pydantic_extra__ or ())}
-        entry.round_trips = item.__pydantic_fields_set__ == names and item.__pydantic_private__ is None
-    return item
+def _parse(serde: SerializerProtocol, parts: list[bytes], entry: _Entry | None) -> list[Any]:
+    """Return the items of a group, and record in its entry whether :func:`_build` returns equal messages."""
+    if entry and entry.round_trips:
+        return _build(entry.fingerprint)
+    if len(parts) > 1:
+        items = [item for part in parts for item in _parse(serde, [part], _cache.get(part))]
+    else:
+        items = [serde.loads_typed((_MSGPACK, parts[0]))]
+    if entry and _fingerprint(items) == entry.fingerprint:
+        entry.round_trips = all(
+            item.__pydantic_fields_set__ == {*vars(item), *(_extra_of(item) or ())} and item.__pydantic_private__ is None
+            for item in items
+        )
+    return items
 
 
 def _list_header(count: int) -> bytes:

@@ -11,6 +11,7 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from .._waits import Wait
 from ..agent import Agent, Unchanged, time_for
 from ..client import Hawser
 from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
@@ -18,7 +19,7 @@ from ._interrupts import ASKS, without_question
 from ._status import LEASE, ThreadStatus
 from .errors import ConcurrentRun
 from .place import Place
-from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
+from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
 
 ID = "checkpoint"  # the label with the id of a version's record
 EMPTIED = "emptied"  # the label of a version by which a rollback of a thread has emptied a subgraph
@@ -27,6 +28,7 @@ MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
 BATCH_WAIT = 0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
+INPUT_WAIT = 0.01  # seconds that the first checkpoint of a run waits for its writes, for the same reason
 MAX_REMOVED = 512  # versions per call
 
 
@@ -47,6 +49,10 @@ class Change:
         self.apply = apply
         self.may_be_early = may_be_early
         """Whether the change may arrive shortly before its checkpoint."""
+        self.expects_writes = False
+        """Whether the change saves a checkpoint whose writes are about to arrive."""
+        self.delay: Wait | None = None
+        """If it is set, the caller waits for it before saving, because another caller will probably save the change."""
         self.is_done = False
         self.error: BaseException | None = None
 
@@ -63,7 +69,7 @@ class CheckpointLog:
     """
 
     def __init__(self, agent: Agent, place: Place) -> None:
-        self._lock = threading.Condition()
+        self._lock = threading.RLock()
         self.write_as(agent)
         self.place = place
         self.root: CheckpointLog | None = None
@@ -83,22 +89,37 @@ class CheckpointLog:
         self._is_covered = False  # whether this log has saved another record after the newest checkpoint
         self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
+        self._offsets: Mapping[str, int] = {}  # the positions of large channels in the state that this log saved last
 
     def enqueue(self, change: Change) -> None:
-        """Queue a change. The caller must then call ``wait``."""
-        self._changes.append(change)
+        """Queue a change. The caller must then call ``wait``, or wait for the change's delay and call ``save``."""
+        if change.may_be_early or change.expects_writes:
+            change.delay = Wait(BATCH_WAIT if change.may_be_early else INPUT_WAIT)
+        self._changes.append(change)  # before the check, so that a concurrent save either finds the change or affects the check
+        if change.delay and not self._is_early(change):
+            change.delay = None
+
+    def _is_early(self, change: Change) -> bool:
+        """Report whether a change has arrived before its counterpart: writes before their checkpoint, or the reverse."""
+        if not self._is_known or change.id <= self.last:
+            return False
+        return all(other.may_be_early == change.may_be_early for other in self._changes.copy() if other.id == change.id)
 
     def wait(self, change: Change) -> None:
-        """Wait until a change is saved, or raise its error. The lock holder saves all queued changes to the same record."""
-        with self._lock:
-            if change.may_be_early and self._is_known:  # LangGraph has already queued the checkpoint, or is about to
-                self._lock.wait_for(lambda: change.is_done or change.id <= self.last, BATCH_WAIT)
-            if not change.is_done:
-                group = [other for other in list(self._changes) if other.id == change.id]
-                for other in group:
-                    self._changes.remove(other)
-                self._save_together(group)
-                self._lock.notify_all()
+        """Wait until a change is saved, or raise its error."""
+        if change.delay:
+            change.delay.block()
+        self.save(change)
+
+    def save(self, change: Change) -> None:
+        """Save a change with all queued changes to the same record, unless another caller has done so. Raise its error."""
+        if not change.is_done:
+            with self._lock:
+                if not change.is_done:
+                    group = [other for other in self._changes.copy() if other.id == change.id]
+                    for other in group:
+                        self._changes.remove(other)
+                    self._save_together(group)
         if change.error:
             raise change.error
 
@@ -131,6 +152,9 @@ class CheckpointLog:
             for change in group:
                 change.error = change.error or error
                 change.is_done = True
+            for change in (*group, *self._changes.copy()):
+                if (delay := change.delay) and (change.is_done or change.id <= self.last):
+                    delay.end()
 
     def _repeat(self, group: Sequence[Change]) -> None:
         """Apply changes to the current record and save it, retrying after conflicts."""
@@ -236,7 +260,10 @@ class CheckpointLog:
         question = current.labels.get(ASKS) if current else None
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
         status = self.status.labels(newest)
-        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status})
+        offsets = channel_offsets(record, state)
+        hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]
+        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints)
+        self._offsets = offsets
         self.status.on_saved(status)
         self._remember(record)
         self.newest, self.last, self._is_covered = newest, last, record.id != newest

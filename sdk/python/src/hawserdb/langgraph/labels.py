@@ -29,7 +29,7 @@ def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]
 def label_of(value: object) -> str:
     """Return a value as text, or its hash if a label cannot hold it."""
     text = str(value)
-    fits = len(text) <= MAX_LABEL and not any(map(is_refused, text))
+    fits = len(text) <= MAX_LABEL and (text.isprintable() or not any(map(is_refused, text)))
     return text if fits else hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
 
 

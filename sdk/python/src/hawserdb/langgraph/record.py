@@ -13,6 +13,8 @@ from typing import Any, TypeAlias
 from .place import Place
 
 CONTENT_TYPE = "application/vnd.langgraph.checkpoint"
+MIN_LARGE = 256  # bytes of a large channel value
+LIST_HEADER = 5  # max bytes of the length with which a serialized list begins
 
 ChannelVersion: TypeAlias = str | int | float
 
@@ -111,6 +113,18 @@ def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
         "labels": record.labels, "newest": newest, "last": last, "parts": parts,
     }  # fmt: skip
     return b"".join([json.dumps(head, separators=(",", ":")).encode(), b"\n", *data])
+
+
+def channel_offsets(record: Record, state: bytes) -> dict[str, int]:
+    """Return for each large channel an offset in the packed state from which its bytes rarely change between checkpoints."""
+    at = state.index(b"\n") + 1 + sum(sum(map(len, value.pieces)) for value in (record.checkpoint, record.metadata) if value)
+    offsets = {}
+    for name, (_, value) in sorted(record.channels.items()):
+        size = sum(map(len, value.pieces))
+        if size >= MIN_LARGE:
+            offsets[name] = at + LIST_HEADER
+        at += size
+    return offsets
 
 
 @dataclass(frozen=True)

@@ -38,6 +38,7 @@ from langgraph.checkpoint.serde.types import INTERRUPT
 from .._cache import LRUCache
 from ..agent import Owned, time_for
 from ..aio import _call, _wait
+from ..calls import in_thread
 from ..client import Hawser, client_of
 from ..errors import Invalid, NotFound
 from ..hold import TTL, Hold, checked_ttl
@@ -244,6 +245,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> tuple[CheckpointLog, Change, RunnableConfig]:
         place = place_of(config)
         log, change = self._log(place), self._put(config, checkpoint, metadata, new_versions)
+        # A run writes its input to the channels without waiting for its first checkpoint, unless it has only one thread.
+        if metadata.get("source") == "input" and (log.root or log).status.runs and config.get("max_concurrency") != 1:
+            change.expects_writes = True
         log.enqueue(change)
         return log, change, place.config(checkpoint["id"])
 
@@ -314,21 +318,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str
     ) -> tuple[CheckpointLog, Change]:
         id = config["configurable"]["checkpoint_id"]  # noqa: A001
-
-        @functools.cache
-        def dumped() -> list[Write]:
-            return [
-                Write(task_id, WRITES_IDX_MAP.get(channel, index), channel, task_path, dump(self.serde, value))
-                for index, (channel, value) in enumerate(writes)
-            ]
-
         place = place_of(config)
+        dumped: list[Write] = []  # a retry after a conflict reuses these
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if record is None and id <= log.deleted:
                 return None  # saving would recreate a deleted thread
             before = record or _early_record(id, log.find(log.newest))
-            after = before.add(dumped())
+            dumped[:] = dumped or [
+                Write(task_id, WRITES_IDX_MAP.get(channel, index), channel, task_path, dump(self.serde, value))
+                for index, (channel, value) in enumerate(writes)
+            ]
+            after = before.add(dumped)
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
                 after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
                 if id >= log.newest and log.status.active() and any(channel == INTERRUPT for channel, _ in writes):
@@ -591,7 +592,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> RunnableConfig:
         """Async version of :meth:`put`."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
-        await _call(log.wait, change)
+        await _await_saved(log, change)
         return new_config
 
     async def aput_writes(
@@ -599,7 +600,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> None:
         """Async version of :meth:`put_writes`."""
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
-        await _call(log.wait, change)
+        await _await_saved(log, change)
 
     async def alist(
         self,
@@ -645,6 +646,30 @@ class HawserSaver(BaseCheckpointSaver[str]):
             return current + 1
         number = int(current.partition(".")[0]) if current else 0
         return f"{number + 1:0{DIGITS}}.{secrets.token_hex(4)}"
+
+
+async def _await_saved(log: CheckpointLog, change: Change) -> None:
+    """Do what ``log.wait`` does. A change that another caller saves needs no thread. A cancelled call still saves its change."""
+    if delay := change.delay:
+        loop, ended = asyncio.get_running_loop(), asyncio.Event()
+
+        def end() -> None:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(ended.set)
+
+        delay.on_end(end)
+        timer = loop.call_later(delay.timeout, ended.set)
+        try:
+            await ended.wait()
+        except asyncio.CancelledError:
+            in_thread(functools.partial(log.wait, change))
+            raise
+        finally:
+            timer.cancel()
+    if change.is_done:
+        log.save(change)  # this only raises the change's error
+    else:
+        await _call(log.save, change, always=True)
 
 
 def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
