@@ -445,8 +445,8 @@ export class Agent {
    * agent need not exist. The URL is valid for `ttl` ms: one hour by default, and 7 days at most. It
    * stops working earlier if this client loses its permission to read the agent.
    */
-  signStream({ ttl = 3_600_000 }: { ttl?: number } = {}): Promise<StreamURL> {
-    return signStream(this, ttl);
+  signStream(options: { ttl?: number } = {}): Promise<StreamURL> {
+    return signStream(this, options);
   }
 
   /**

@@ -92,8 +92,8 @@ export interface RunOptions<S> extends HealthOptions {
    */
   waitForResolution?: boolean;
   /**
-   * Called with a message when `run` waits or retries. Without it, only takeovers and waits for a
-   * resolution are logged, with `console.warn`.
+   * Called with a message when `run` waits or retries. Without it, only takeovers, waits for a
+   * resolution and retries of the output stream are logged, with `console.warn`.
    */
   log?: (message: string) => void;
   /** Stops the run after the current step, and interrupts a wait for a message. */
@@ -148,6 +148,7 @@ export class Turn<S> {
     state: S,
     save: (turn: Turn<S>) => Promise<void>,
     limit: number | undefined,
+    warn: (message: string) => void,
     found?: () => Promise<void>,
   ) {
     this.agent = own;
@@ -155,7 +156,7 @@ export class Turn<S> {
     this.signal = own.signal;
     this.#save = save;
     this.#limit = limit;
-    this.output = new TurnStream(own);
+    this.output = new TurnStream(own, warn);
     this.#questions = new Questions(own, found);
     this.progress();
   }
@@ -474,7 +475,8 @@ export class Runner<S> {
       this.options.signal?.throwIfAborted();
       let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
       const found = () => (firstSave ??= this.#ensureVersion(own));
-      const turn = new Turn(own, this.stateForStep(own), (turn) => this.save(own, turn), this.options.stepLimit, found);
+      const save = (turn: Turn<S>) => this.save(own, turn);
+      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, found);
       turn.voter = this.#voter;
       let isLast: boolean;
       try {

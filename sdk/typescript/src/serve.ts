@@ -235,7 +235,7 @@ class DueRunner<S> extends Runner<S> {
       const pending = wake ?? (woke ? this.#wake : null);
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), [unfinishedLabel]: String(pending ?? "none") });
     };
-    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit);
+    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
     const receive = turn.receive.bind(turn);
     const served: ServeTurn<S> = Object.assign(turn, {
       woke,

@@ -32,10 +32,10 @@ export type StreamEvent =
 /** Options for `Agent.followStream`. */
 export interface FollowStreamOptions {
   /**
-   * The id of the event after which to start, or `now` for the start of the iteration. Default: the
-   * oldest event.
+   * The id of the event after which to start, or `now` for the start of the iteration. Without it, or
+   * with `null`, the reader starts at the oldest event.
    */
-  after?: string | undefined;
+  after?: string | null | undefined;
   /** Ends the iteration without an error. */
   signal?: AbortSignal | undefined;
 }
@@ -51,7 +51,10 @@ export interface StreamURL {
 }
 
 /** Yields the events of an agent's stream, and reconnects after the last event if a connection breaks. */
-export async function* followStream(agent: Agent, { after, signal }: FollowStreamOptions): AsyncGenerator<StreamEvent> {
+export async function* followStream(agent: Agent, options: FollowStreamOptions): AsyncGenerator<StreamEvent> {
+  if (typeof options !== "object") throw invalid("followStream takes an options object; write followStream({ after: id })");
+  const { signal } = options;
+  let after = options.after ?? undefined;
   try {
     for (let pause = minPause; ; pause = Math.min(2 * pause, maxPause)) {
       const answer = await agent.db.call("GET", `streams/${agent.name}`, { query: { after }, signal, silence });
@@ -76,8 +79,10 @@ export async function* followStream(agent: Agent, { after, signal }: FollowStrea
   }
 }
 
-/** Requests a signed URL that is valid for `ttl` ms. */
-export async function signStream(agent: Agent, ttl: number): Promise<StreamURL> {
+/** Requests a signed URL that is valid for `options.ttl` ms. */
+export async function signStream(agent: Agent, options: { ttl?: number }): Promise<StreamURL> {
+  if (typeof options !== "object") throw invalid("signStream takes an options object; write signStream({ ttl: ms })");
+  const { ttl = 3_600_000 } = options;
   const body = JSON.stringify({ ttl_ms: checkedTtl("ttl", ttl, 7) });
   const answer = await agent.db.call("POST", `stream-urls/${agent.name}`, { headers: { "Content-Type": json }, body });
   const { url, path, expires } = answer.json() as Record<keyof StreamURL, string>;

@@ -35,14 +35,15 @@ export function encodeChunk(value: unknown): string {
 }
 
 /**
- * Appends items exactly once and in order, under a claim. It sends the first item at once, and
- * batches later items for as long as the node requests.
+ * Appends items exactly once and in order, under a claim. It batches items for as long as the node
+ * requests, unless `hurry` or `flush` is called.
  *
  * It retries until the node rejects an append or the claim ends. It then drops all unsent items, and
  * `check`, `drain` and `flush` throw that error.
  */
 export class StreamWriter {
   readonly #own: Owned;
+  readonly #warn: (message: string) => void;
   readonly #id = random(16);
   #sequence = 0;
   #unsent: { item: Item; size: number }[] = [];
@@ -51,8 +52,8 @@ export class StreamWriter {
   #queued = 0;
   /** The number of items that the node has stored. */
   #stored = 0;
-  /** The number of items that had been queued when `flush` was last called. */
-  #flushed = 0;
+  /** The number of items that had been queued when `hurry` was last called. */
+  #hurried = 0;
   /** The earliest time for the next append. */
   #next = 0;
   #isSending = false;
@@ -62,8 +63,9 @@ export class StreamWriter {
   /** The callbacks of the calls that wait for the result of the next append. */
   #waiting: (() => void)[] = [];
 
-  constructor(own: Owned) {
+  constructor(own: Owned, warn: (message: string) => void) {
     this.#own = own;
+    this.#warn = warn;
   }
 
   /** Whether an error has stopped the writer. */
@@ -87,6 +89,12 @@ export class StreamWriter {
     if (!this.#isSending) void this.#run();
   }
 
+  /** Sends the queued items without a pause. */
+  hurry(): void {
+    this.#hurried = this.#queued;
+    this.#endPause?.abort();
+  }
+
   /** Waits while too many bytes are unsent. */
   drain(): Promise<void> {
     return this.#until(() => this.#unsentBytes <= maxUnsentBytes);
@@ -95,14 +103,13 @@ export class StreamWriter {
   /** Waits until the node has stored all items that were queued before the call. */
   flush(): Promise<void> {
     const target = this.#queued;
-    this.#flushed = target;
-    this.#endPause?.abort();
+    this.hurry();
     return this.#until(() => this.#stored >= target);
   }
 
-  /** Whether the next append must skip the pause, because a flush waits or the batch is full. */
+  /** Whether the next append must skip the pause, because `hurry` was called or the batch is full. */
   get #isUrgent(): boolean {
-    return this.#flushed > this.#stored || this.#unsentBytes >= maxAppendBytes;
+    return this.#hurried > this.#stored || this.#unsentBytes >= maxAppendBytes;
   }
 
   async #until(condition: () => boolean): Promise<void> {
@@ -157,7 +164,7 @@ export class StreamWriter {
         return (answer.json() as { pause_ms: number }).pause_ms;
       } catch (error) {
         if (!(error instanceof HawserError) || error.retry === "never") throw error;
-        if (isFirst) console.warn(`hawserdb: agent ${own.name}: cannot append to the stream, and will retry: ${error.detail}`);
+        if (isFirst) this.#warn(`cannot append to the stream, and will retry: ${error.detail}`);
       }
       await sleep(retryPause, own.signal);
     }

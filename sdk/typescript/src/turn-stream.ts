@@ -40,9 +40,11 @@ export class EffectStream {
 
   /** Queues an encoded value. */
   add(writer: StreamWriter, value: string): void {
-    const attempt = this.#attempts.get(writer) ?? random(8);
+    const known = this.#attempts.get(writer);
+    const attempt = known ?? random(8);
     this.#attempts.set(writer, attempt);
     writer.add({ step: this.#step, attempt, value });
+    if (!known) writer.hurry();
   }
 
   /**
@@ -75,6 +77,7 @@ export class EffectStream {
 /** The chunks of one turn. */
 export class TurnStream {
   readonly #own: Owned;
+  readonly #warn: (message: string) => void;
   /**
    * The effect, if any, from whose function this agent's run was started. The chunks of the agent's
    * turns do not belong to that effect.
@@ -94,8 +97,9 @@ export class TurnStream {
   #saving: { done: Promise<unknown>; values: string[] } | undefined;
   #isClosed = false;
 
-  constructor(own: Owned) {
+  constructor(own: Owned, warn: (message: string) => void) {
     this.#own = own;
+    this.#warn = warn;
   }
 
   /**
@@ -118,8 +122,10 @@ export class TurnStream {
   }
 
   #addToTurn(value: string): void {
+    const isFirst = !this.#attempt;
     this.#attempt ||= random(8);
     this.#writer?.add({ attempt: this.#attempt, value });
+    if (isFirst) this.#writer?.hurry();
   }
 
   /**
@@ -134,7 +140,7 @@ export class TurnStream {
   /** Returns the writer that the turns of the claim share, and replaces it if it has failed. */
   #usableWriter(): StreamWriter {
     const known = writers.get(this.#own);
-    const writer = known && !known.hasFailed ? known : new StreamWriter(this.#own);
+    const writer = known && !known.hasFailed ? known : new StreamWriter(this.#own, this.#warn);
     writers.set(this.#own, writer);
     return writer;
   }

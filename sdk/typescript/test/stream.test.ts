@@ -17,7 +17,7 @@ const options = { start: { n: 0 }, ttl: 120_000 }; // the TTL is long, so that n
 type State = typeof options.start;
 const transient = () => Object.assign(new Error("the model is unavailable"), { transient: true });
 
-async function eventsOf(agent: Agent, after?: string): Promise<StreamEvent[]> {
+async function eventsOf(agent: Agent, after?: string | null): Promise<StreamEvent[]> {
   const events: StreamEvent[] = [];
   for await (const event of agent.followStream({ after })) events.push(event);
   return events;
@@ -78,6 +78,41 @@ test("a writer warns once while the cluster cannot append", async (t) => {
   };
   assert.deepEqual(await streamOf("warns", step, db), ["a", "<commit>", "<end>"]);
   assert.equal(warn.mock.calls.filter((warning) => String(warning.arguments[0]).includes("feature level 4")).length, 1);
+  failures = 2;
+  const logged: string[] = [];
+  await db.run("logs", step, { ...options, log: (message) => logged.push(message) });
+  assert.deepEqual(logged, ["agent logs: cannot append to the stream, and will retry: this needs feature level 4"]);
+  assert.equal(warn.mock.callCount(), 1);
+});
+
+test("the first chunk of each turn and effect ignores the node's pause", { timeout: 120_000 }, async () => {
+  const db = new Hawser(hawser.url);
+  const call = db.call.bind(db);
+  db.call = async (method, path, request) => {
+    const answer = await call(method, path, request);
+    if (path.startsWith("streams/")) answer.json = () => ({ pause_ms: 3_600_000 });
+    return answer;
+  };
+  const step: Step<State> = async (turn) => {
+    const deliver = async (value: string) => {
+      await turn.stream(value);
+      for await (const event of hawser.agent("prompt").followStream()) if (brief(event) === value) break;
+    };
+    await deliver(`turn ${++turn.state.n}`);
+    if (turn.state.n === 1) return;
+    await turn.effect("model", () => deliver("effect").then(() => null));
+    return done;
+  };
+  const want = ["turn 1", "<commit>", "turn 2", "effect", "<commit>", "<commit>", "<end>"];
+  assert.deepEqual(await streamOf("prompt", step, db), want);
+});
+
+test("a null id reads from the start, and a bare id or TTL is rejected", async () => {
+  await hawser.run("arguments", (turn) => turn.stream("a").then(() => done), options);
+  const agent = hawser.agent("arguments");
+  assert.deepEqual((await eventsOf(agent, null)).map(brief), ["a", "<commit>", "<end>"]);
+  await assert.rejects(agent.followStream("now" as never).next(), /write followStream\(\{ after: id \}\)/);
+  await assert.rejects(agent.signStream(5000 as never), /write signStream\(\{ ttl: ms \}\)/);
 });
 
 test("the first chunk needs no flush, and later chunks are batched within the limits of an append", async () => {
