@@ -23,6 +23,8 @@ const (
 	opAppend = "append to stream"
 	// maxUnsent is the size of the unsent entries above which [StreamWriter.Append] blocks.
 	maxUnsent = 1 << 20
+	// maxOpenSteps is the max number of steps for which a writer remembers the newest attempt.
+	maxOpenSteps = 1024
 	// appendRetryPause is the pause after an append has used up the client's own retries.
 	appendRetryPause = 100 * time.Millisecond
 )
@@ -35,10 +37,10 @@ type StreamOptions struct {
 	Fence uint64
 }
 
-// StreamWriter appends to an agent's output stream in the background. It sends the first entry at
-// once, and batches later entries for as long as the cluster asks. Each entry is appended exactly
-// once, in order. A StreamWriter is safe for concurrent use. Programs that use package agent call
-// Turn.Stream instead.
+// StreamWriter appends to an agent's output stream in the background. It sends the first chunk of
+// each attempt at once, and batches later entries for as long as the cluster asks. Each entry is
+// appended exactly once, in order. A StreamWriter is safe for concurrent use. Programs that use
+// package agent call Turn.Stream instead.
 //
 // The writer retries until an append succeeds, the cluster rejects it, or the claim is lost. After a
 // rejection or a lost claim, it drops all unsent entries, and its methods return that error.
@@ -51,7 +53,7 @@ type StreamWriter struct {
 	ctx     context.Context //nolint:containedctx // Close cancels it, which stops the sending goroutine
 	cancel  context.CancelFunc
 	sender  sync.WaitGroup
-	// hurry holds a token if a Flush wants the sender to skip its pause.
+	// hurry holds a token if the sender must skip its pause.
 	hurry chan struct{}
 
 	mu sync.Mutex // guards the fields below
@@ -60,8 +62,10 @@ type StreamWriter struct {
 	unsent      []hawser.StreamEntry
 	unsentBytes int
 	// queued and acked count the entries that were added to unsent, and those that the cluster has
-	// stored. flushed is the value of queued at the latest Flush.
-	queued, acked, flushed uint64
+	// stored. The first urgent entries are sent without a pause.
+	queued, acked, urgent uint64
+	// attempts holds the newest attempt of up to maxOpenSteps recent steps.
+	attempts map[string]string
 	// progress wakes waiting callers. It is closed and replaced whenever the field acked or err
 	// changes.
 	progress  chan struct{}
@@ -78,7 +82,8 @@ type StreamWriter struct {
 func (a *Agent) StreamWriter(o StreamOptions) *StreamWriter {
 	w := &StreamWriter{
 		agent: a, check: func() error { return nil }, hurry: make(chan struct{}, 1), progress: make(chan struct{}), err: a.err,
-		request: &hawserv1.AppendStreamRequest{Agent: wire.AgentToProto(a.id), Fence: a.fence(o.Fence), Writer: make([]byte, 16), Ttl: durationpb.New(o.TTL)},
+		attempts: map[string]string{},
+		request:  &hawserv1.AppendStreamRequest{Agent: wire.AgentToProto(a.id), Fence: a.fence(o.Fence), Writer: make([]byte, 16), Ttl: durationpb.New(o.TTL)},
 	}
 	_, _ = rand.Read(w.request.GetWriter()) // never fails
 	w.ctx, w.cancel = context.WithCancel(context.Background())
@@ -111,11 +116,48 @@ func (w *StreamWriter) Append(ctx context.Context, e hawser.StreamEntry) error {
 		}
 		w.unsent, w.unsentBytes, w.queued = append(w.unsent, one), w.unsentBytes+unsentSize(&one), w.queued+1
 	}
+	if w.beginsAttemptLocked(&e) {
+		w.urgent = w.queued
+	}
+	w.wakeIfDueLocked()
 	if !w.isSending {
 		w.isSending = true
 		w.sender.Go(w.run)
 	}
 	return nil
+}
+
+// beginsAttemptLocked records the attempt of e, and reports whether e has that attempt's first chunk.
+func (w *StreamWriter) beginsAttemptLocked(e *hawser.StreamEntry) bool {
+	if len(e.Values) == 0 {
+		delete(w.attempts, e.Step)
+		return false
+	}
+	if w.attempts[e.Step] == e.Attempt {
+		return false
+	}
+	if len(w.attempts) == maxOpenSteps {
+		clear(w.attempts)
+	}
+	w.attempts[e.Step] = e.Attempt
+	return true
+}
+
+// isDueLocked reports whether the sender must skip its pause, because an entry is urgent or a batch
+// is full.
+func (w *StreamWriter) isDueLocked() bool {
+	return w.urgent > w.acked || w.unsentBytes >= hawser.MaxAppendBytes
+}
+
+// wakeIfDueLocked ends the sender's pause if the sender must skip it.
+func (w *StreamWriter) wakeIfDueLocked() {
+	if !w.isDueLocked() {
+		return
+	}
+	select {
+	case w.hurry <- struct{}{}:
+	default:
+	}
 }
 
 // unsentSize returns the approximate memory that a queued entry takes.
@@ -126,12 +168,9 @@ func unsentSize(e *hawser.StreamEntry) int { return e.Size() + 100 }
 func (w *StreamWriter) Flush(ctx context.Context) error {
 	w.mu.Lock()
 	target := w.queued
-	w.flushed = target
+	w.urgent = target
+	w.wakeIfDueLocked()
 	w.mu.Unlock()
-	select {
-	case w.hurry <- struct{}{}:
-	default:
-	}
 	err := w.lockWhen(ctx, func() bool { return w.acked >= target })
 	if err == nil {
 		w.mu.Unlock()
@@ -181,16 +220,19 @@ func (w *StreamWriter) failLocked(err error) {
 	}
 }
 
-// run sends batches until no entry is unsent.
+// run sends batches until no entry is unsent at the end of a pause.
 func (w *StreamWriter) run() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.unsent) > 0 {
-		if wait := time.Until(w.next); wait > 0 && w.flushed <= w.acked && w.unsentBytes < hawser.MaxAppendBytes {
+	for w.err == nil {
+		if wait := time.Until(w.next); wait > 0 && !w.isDueLocked() {
 			w.mu.Unlock()
 			w.pause(wait)
 			w.mu.Lock()
 			continue
+		}
+		if len(w.unsent) == 0 {
+			break
 		}
 		req, count := w.takeLocked()
 		sent := time.Now()
@@ -207,7 +249,7 @@ func (w *StreamWriter) run() {
 	w.isSending = false
 }
 
-// pause waits for the duration d, a Flush or a Close.
+// pause waits for the duration d, an urgent entry, a full batch or a Close.
 func (w *StreamWriter) pause(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

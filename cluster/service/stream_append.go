@@ -23,6 +23,7 @@ const opAppend = "append to stream"
 
 // AppendStream implements hawserv1.StreamsServer.
 func (s *Service) AppendStream(ctx context.Context, r *hawserv1.AppendStreamRequest) (*hawserv1.AppendStreamResponse, error) {
+	arrived := time.Now()
 	c, err := appendOf(r)
 	if err != nil {
 		return nil, err
@@ -30,7 +31,7 @@ func (s *Service) AppendStream(ctx context.Context, r *hawserv1.AppendStreamRequ
 	return routeCommand(ctx, s, command[*hawserv1.AppendStreamResponse]{
 		request: r, op: opAppend, key: c.Agent.String(), Command: c,
 		answer: func(h *hawserv1.Header, result fsm.Result) *hawserv1.AppendStreamResponse {
-			return &hawserv1.AppendStreamResponse{Header: h, Last: result.Number, Pause: durationpb.New(s.streamPacer.Next(time.Now()))}
+			return &hawserv1.AppendStreamResponse{Header: h, Last: result.Number, Pause: durationpb.New(s.streamPacer.Next(arrived))}
 		},
 	})
 }

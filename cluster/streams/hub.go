@@ -3,9 +3,11 @@
 
 // Package streams serves the readers of output streams on one node.
 //
-// A [Reader] is a position and a callback. It has no buffer and no goroutine. The [Hub] calls the
+// A [Reader] is a position and a callback. It has no queue and no goroutine. The [Hub] calls the
 // callback when an applied command concerns the reader's agent, and the reader's owner then reads
-// from the state machine at its own pace. A slow reader therefore delays no other caller.
+// from the state machine at its own pace. A slow reader therefore delays no other caller. If the
+// only change since the previous read is one small append, the reader gets that append's events
+// from the Hub instead, which costs much less.
 //
 // A Hub is safe for concurrent use. Only one goroutine at a time may use a Reader.
 package streams
@@ -26,6 +28,10 @@ import (
 // maxLeaderless is the time without a leader after which a node ends its readers. An election takes
 // less, and a partitioned node has no events to deliver.
 const maxLeaderless = 3 * time.Second
+
+// maxHandedOver is the max size of an append that the Hub hands to readers. It limits the memory
+// that a stalled reader retains.
+const maxHandedOver = 8 << 10
 
 var (
 	errStopping   error = &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; resume on another node"}
@@ -65,7 +71,7 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 		for j, command := range applied[i].Commands {
 			switch c := command.(type) {
 			case *stream.Append:
-				h.wakeLocked(c.Agent)
+				h.appendedLocked(c, &applied[i].Results[j])
 			case *history.Delete: // the purge of an agent without a version has no event
 				h.wakeLocked(c.Agent)
 			}
@@ -92,6 +98,20 @@ func FirstChunks(applied []fsm.Applied) (newest *fsm.Applied) {
 
 func (h *Hub) wakeLocked(id hawser.AgentID) {
 	for r := range h.readers[id] {
+		r.change = change{isPending: true}
+		r.wake()
+	}
+}
+
+// appendedLocked wakes the readers of the stream to which c has appended. It hands a small append
+// to each reader that has no other change pending.
+func (h *Hub) appendedLocked(c *stream.Append, result *fsm.Result) {
+	for r := range h.readers[c.Agent] {
+		next := change{isPending: true}
+		if !r.change.isPending && !c.Close && len(result.Output) <= maxHandedOver {
+			next.output, next.last = result.Output, result.Number
+		}
+		r.change = next
 		r.wake()
 	}
 }

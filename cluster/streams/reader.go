@@ -28,6 +28,18 @@ type Reader struct {
 	// outages is the value of Hub.outages when the reader was opened. That counter rises while the
 	// node has no leader, and any change of it ends the reader.
 	outages uint64
+	// isCaughtUp is set if the previous read returned the stream's newest event.
+	isCaughtUp bool
+	change     change // guarded by Hub.mu
+}
+
+// change describes what has happened to a stream since a reader's previous read.
+type change struct {
+	isPending bool
+	// If the only change is one small append, output holds its encoded events, and last is the
+	// number of its last event.
+	output []byte
+	last   uint64
 }
 
 // Open returns a reader, which the caller must close. The state machine must have applied every
@@ -44,6 +56,10 @@ func (h *Hub) Open(req feed.Request) *Reader {
 	h.readers[r.agent][r] = struct{}{}
 	return r
 }
+
+// Bind restricts a new reader to the agent whose first version has the time created. If that agent
+// no longer exists, the stream ends as deleted. The time 0 allows any agent.
+func (r *Reader) Bind(created int64) { r.created = created }
 
 // Close releases the reader. It must be called exactly once.
 func (r *Reader) Close() {
@@ -64,6 +80,11 @@ func (r *Reader) Read() (feed.Page, error) {
 		return feed.Page{}, errStopping
 	case r.hub.outages.Load() != r.outages:
 		return feed.Page{}, errLeaderless
+	}
+	if events := r.takeAppended(); events != nil {
+		r.position = events[len(events)-1].Position
+		r.hub.delivered.Add(int64(len(events)))
+		return feed.Page{Events: events, Position: r.position, Exists: true}, nil
 	}
 	view, err := r.hub.view()
 	if err != nil {
@@ -87,6 +108,24 @@ func (r *Reader) Read() (feed.Page, error) {
 		return feed.Page{}, r.gone("the position is from before the cluster was restored or recovered")
 	}
 	return r.advance(stored)
+}
+
+// takeAppended clears the pending change. If that change is one append that directly follows the
+// reader's position, takeAppended returns its events. Otherwise it returns nil, and the caller must
+// read from the state machine.
+func (r *Reader) takeAppended() []hawser.StreamEvent {
+	r.hub.mu.Lock()
+	c := r.change
+	r.change = change{}
+	r.hub.mu.Unlock()
+	if c.output == nil || !r.isCaughtUp {
+		return nil
+	}
+	events := stream.ParseOutput(c.output, hawser.StreamPosition{Generation: r.position.Generation, Number: c.last})
+	if len(events) == 0 || events[0].Position.Number != r.position.Number+1 {
+		return nil
+	}
+	return events
 }
 
 // advance moves the reader's position past the events in the page stored, which was read from the
@@ -115,7 +154,7 @@ func (r *Reader) advance(stored stream.Page) (feed.Page, error) {
 	if !p.More {
 		p.End = stored.End
 	}
-	p.Position, r.created, r.hasRead = r.position, stored.Created, true
+	p.Position, r.created, r.hasRead, r.isCaughtUp = r.position, stored.Created, true, !p.More
 	return p, nil
 }
 

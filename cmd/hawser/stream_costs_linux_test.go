@@ -10,13 +10,16 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,8 +35,8 @@ var (
 	streamCostSamples = flag.Int("streams.samples", 300, "samples of each latency of a first chunk in TestStreamCosts")
 	streamCostStreams = flag.Int("streams.streams", 500, "concurrent streams in TestStreamCosts")
 	streamCostRate    = flag.Int("streams.rate", 50, "tokens per second in each stream of TestStreamCosts")
-	streamCostTime    = flag.Duration("streams.duration", 10*time.Second, "length of each period with and without streams in TestStreamCosts")
-	streamCostRounds  = flag.Int("streams.rounds", 2, "pairs of periods with and without streams in TestStreamCosts")
+	streamCostTime    = flag.Duration("streams.duration", 10*time.Second, "length of each period in TestStreamCosts")
+	streamCostRounds  = flag.Int("streams.rounds", 2, "rounds of periods without streams, with streams and with busy loops in TestStreamCosts")
 	streamCostReaders = flag.Int("streams.readers", 10_000, "idle readers in TestStreamCosts")
 )
 
@@ -192,8 +195,35 @@ func probeSaves(t *testing.T, a *client.Agent) (times []time.Duration) {
 	return times
 }
 
-// measureManyStreams alternates between periods without and with streams, and compares the saves of
-// another client.
+// probeSavesBesideLoad is like probeSaves, while busy loops in other processes use the given number
+// of cores.
+func probeSavesBesideLoad(t *testing.T, a *client.Agent, cores float64) []time.Duration {
+	t.Helper()
+	const period = 20 * time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	defer cancel()
+	count := math.Ceil(cores)
+	for range int(count) {
+		loop := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
+		loop.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		cmdtest.NoError(t, loop.Start())
+		loops.Go(func() {
+			for busy := time.Duration(float64(period) * cores / count); ctx.Err() == nil; {
+				_ = loop.Process.Signal(syscall.SIGCONT) // a signal fails only after the context has killed the process
+				time.Sleep(busy)
+				_ = loop.Process.Signal(syscall.SIGSTOP)
+				time.Sleep(period - busy)
+			}
+			_ = loop.Wait() // the error reports the kill
+		})
+	}
+	return probeSaves(t, a)
+}
+
+// measureManyStreams compares the saves of another client in three periods: alone, with streams, and
+// beside busy loops that use as much CPU time as the streams, their writers and their readers.
 func measureManyStreams(t *testing.T) {
 	f := startCluster(t, 3)
 	f.awaitLevel(t)
@@ -210,11 +240,14 @@ func measureManyStreams(t *testing.T) {
 		return sum
 	}
 	count := int(streamCostTime.Seconds() * float64(*streamCostRate))
-	var quiet, loaded, delays []time.Duration
+	var quiet, loaded, beside, delays []time.Duration
 	var nodeTime time.Duration
+	var addedCores float64
 	misplaced := 0
 	for range *streamCostRounds {
+		beforeQuiet := procfs.CPUTime(os.Getpid()) // includes the nodes, which are child processes
 		quiet = append(quiet, probeSaves(t, other)...)
+		afterQuiet := procfs.CPUTime(os.Getpid())
 		readers, start, before := make([]tokenReader, len(bodies)), time.Now(), used()
 		var tasks sync.WaitGroup
 		for i := range readers {
@@ -224,6 +257,8 @@ func measureManyStreams(t *testing.T) {
 		loaded = append(loaded, probeSaves(t, other)...)
 		tasks.Wait()
 		nodeTime += used() - before
+		added := (procfs.CPUTime(os.Getpid()) - afterQuiet - (afterQuiet - beforeQuiet)).Seconds() / streamCostTime.Seconds()
+		beside, addedCores = append(beside, probeSavesBesideLoad(t, other, added)...), addedCores+added
 		for _, r := range readers {
 			delays, misplaced = append(delays, r.delays...), misplaced+r.misplaced
 		}
@@ -237,6 +272,9 @@ func measureManyStreams(t *testing.T) {
 	for _, percent := range []int{50, 99} {
 		with, without := percentileOf(loaded, percent), percentileOf(quiet, percent)
 		t.Logf("RESULT: p%d of other saves with the streams: %v; without: %v; %.2f times", percent, with, without, with.Seconds()/without.Seconds())
+		floor := percentileOf(beside, percent)
+		t.Logf("RESULT: p%d of other saves beside busy loops that use the same %.2f cores: %v; %.2f times",
+			percent, addedCores/float64(*streamCostRounds), floor, floor.Seconds()/without.Seconds())
 	}
 }
 

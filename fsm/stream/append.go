@@ -135,7 +135,8 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 		s.schedule(tx, tx.State.Time+s.ttl)
 	}
 	res.Number, res.Begun = s.last, w.beginsAttempt || wasIdle && hasChunks
-	return res, s.store(tx, w.runs)
+	res.Output, err = s.store(tx, w.runs)
+	return res, err
 }
 
 // checkWriter rejects an append if the writer no longer owns the agent, or if the agent does not

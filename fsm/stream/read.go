@@ -4,6 +4,8 @@
 package stream
 
 import (
+	"iter"
+	"slices"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -58,25 +60,15 @@ func Read(view *table.Tx, id hawser.AgentID, after uint64) (Page, error) {
 
 // events returns one page of the events after a number, which must be below s.last.
 func (s *record) events(view *table.Tx, after uint64) (events []hawser.StreamEvent, err error) {
-	position, size := hawser.StreamPosition{Generation: hawser.Generation(view.State.Generation)}, 0
+	generation, size := hawser.Generation(view.State.Generation), 0
 	err = s.scan(view, after, func(b *batch, last, _ uint64) bool {
-		position.Number = last
-		for i := range b.runs {
-			position.Number -= b.runs[i].events()
-		}
-		for _, r := range b.runs {
-			for i := range r.events() {
-				if position.Number++; position.Number <= after {
-					continue
-				}
-				e := hawser.StreamEvent{Position: position, Type: r.kind, Step: r.step, Version: r.version}
-				if len(r.values) > 0 {
-					e.Value = r.values[i]
-				}
-				events, size = append(events, e), size+len(e.Step)+len(e.Value)
-				if len(events) == pageEvents || size >= pageBytes {
-					return false
-				}
+		for e := range b.events(hawser.StreamPosition{Generation: generation, Number: last}) {
+			if e.Position.Number <= after {
+				continue
+			}
+			events, size = append(events, e), size+len(e.Step)+len(e.Value)
+			if len(events) == pageEvents || size >= pageBytes {
+				return false
 			}
 		}
 		return last < s.last
@@ -85,6 +77,44 @@ func (s *record) events(view *table.Tx, after uint64) (events []hawser.StreamEve
 		err = table.DamagedKey("stream", s.id, after+1)
 	}
 	return events, err
+}
+
+// ParseOutput returns the events in the Result.Output of an [Append], whose last event has the
+// position last. The events share the memory of output. ParseOutput returns nil if output is
+// malformed, or has more events than a [Page] holds.
+func ParseOutput(output []byte, last hawser.StreamPosition) []hawser.StreamEvent {
+	b, err := table.Parse[batch](output)
+	if err != nil || b.count() > pageEvents {
+		return nil
+	}
+	return slices.AppendSeq(make([]hawser.StreamEvent, 0, b.count()), b.events(last))
+}
+
+// count returns the number of events in b.
+func (b *batch) count() (n uint64) {
+	for i := range b.runs {
+		n += b.runs[i].events()
+	}
+	return n
+}
+
+// events yields the events of b, whose last event has the position last.
+func (b *batch) events(last hawser.StreamPosition) iter.Seq[hawser.StreamEvent] {
+	return func(yield func(hawser.StreamEvent) bool) {
+		position := hawser.StreamPosition{Generation: last.Generation, Number: last.Number - b.count()}
+		for _, r := range b.runs {
+			for i := range r.events() {
+				position.Number++
+				e := hawser.StreamEvent{Position: position, Type: r.kind, Step: r.step, Version: r.version}
+				if len(r.values) > 0 {
+					e.Value = r.values[i]
+				}
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // endOf returns the reason why an agent's newest version ends its stream, or "". The Python package

@@ -127,5 +127,6 @@ func refresh(tx *table.Tx, a *table.Agent) error {
 	case a.Epoch != s.turnEpoch:
 		w.closeTurn(hawser.StreamReset, 0)
 	}
-	return s.store(tx, w.runs)
+	_, err = s.store(tx, w.runs)
+	return err
 }

@@ -155,18 +155,18 @@ func valuesFields(f *table.Fields, values *[]json.RawMessage) {
 	}
 }
 
-// store writes the given groups of events as one stored batch. s.last must already be the number of
-// the last of these events.
-func (s *record) store(tx *table.Tx, runs []run) error {
+// store writes the given groups of events as one stored batch, and returns the encoded batch. s.last
+// must already be the number of the last of these events.
+func (s *record) store(tx *table.Tx, runs []run) ([]byte, error) {
 	if len(runs) == 0 {
-		return nil
+		return nil, nil
 	}
 	key, value := s.batchKey(s.last), table.Encode(nil, &batch{tx.State.Time, runs})
 	tx.PutListed(key, value)
 	if due := tx.State.Time + s.ttl; s.due == 0 || due < s.due {
 		s.schedule(tx, due)
 	}
-	return s.resize(tx, s.bytes+uint64(len(key)+len(value)))
+	return value, s.resize(tx, s.bytes+uint64(len(key)+len(value)))
 }
 
 // scan calls yield with each batch that has events after the given number, until yield returns

@@ -64,6 +64,9 @@ type Result struct {
 	// if the caller of a BeginEffect may run the effect; stream.Append also sets it.
 	Effect *hawser.Effect
 	Begun  bool
+	// Output holds the events that a stream.Append added to an output stream, in their stored form.
+	// It must not be modified.
+	Output []byte
 	// Events lists the command's events in order, at most 1,000. A retry has none. They must not be
 	// modified.
 	Events []hawser.Event

@@ -41,10 +41,11 @@ var unicodeLineBreaks = strings.NewReplacer("\u0085", `\u0085`, "\u2028", `\u202
 
 // escapeLineBreaks applies unicodeLineBreaks to the JSON text in dst[start:].
 func escapeLineBreaks(dst []byte, start int) []byte {
-	if !bytes.ContainsAny(dst[start:], "\u0085\u2028\u2029") {
+	text := dst[start:] // bytes.ContainsAny is many times slower for characters outside of ASCII
+	if !bytes.Contains(text, []byte("\u0085")) && !bytes.Contains(text, []byte("\u2028")) && !bytes.Contains(text, []byte("\u2029")) {
 		return dst
 	}
-	return append(dst[:start], unicodeLineBreaks.Replace(string(dst[start:]))...)
+	return append(dst[:start], unicodeLineBreaks.Replace(string(text))...)
 }
 
 // appendString appends s as a JSON string. It allocates only if s needs escapes.

@@ -49,6 +49,7 @@ var multiplexed = map[string]bool{
 	hawserv1.Messages_Send_FullMethodName:            true,
 	hawserv1.Effects_BeginEffect_FullMethodName:      true,
 	hawserv1.Effects_FinishEffect_FullMethodName:     true,
+	hawserv1.Streams_AppendStream_FullMethodName:     true,
 }
 
 // CanMultiplex reports whether the calls of a method can share a stream.
