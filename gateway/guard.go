@@ -33,6 +33,9 @@ func secure(h http.Header) {
 // admit rejects a request that a web page may have forged through a user's browser, and identifies
 // the caller.
 func (s *Server) admit(r *http.Request) (*http.Request, error) {
+	if hasMisplacedSignature(r) {
+		return r, errMisplacedSignature
+	}
 	if isSigned(r) {
 		return r, checkPath(r)
 	}

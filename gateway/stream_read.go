@@ -5,9 +5,12 @@ package gateway
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"net/http"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -32,9 +35,11 @@ func (p *streamPlace) UnmarshalText(text []byte) (err error) {
 	id := string(text)
 	*p = streamPlace{isSet: id != "", isNow: id == "now", isEnd: strings.HasSuffix(id, endSuffix)}
 	if p.isSet && !p.isNow && id != "-1" {
-		p.StreamPosition, err = hawser.ParseStreamPosition(id)
+		if p.StreamPosition, err = hawser.ParseStreamPosition(id); err != nil {
+			return errors.New("expected the id of a stream event, or now") // omit the text, which may contain a part of a signature
+		}
 	}
-	return err
+	return nil
 }
 
 type followRequest struct {
@@ -163,6 +168,28 @@ func isStreamRead(r *http.Request) bool {
 // isSigned reports whether r reads a stream with a signed URL. The signature is then the only
 // credential, so a page of another site gains nothing by forging the request.
 func isSigned(r *http.Request) bool { return isStreamRead(r) && r.URL.Query().Has("signature") }
+
+// signatureParameter matches the query parameter of a signed URL.
+var signatureParameter = regexp.MustCompile(`signature=[\w-]{65}`)
+
+var errMisplacedSignature error = &hawser.Error{
+	Code: hawser.CodeInvalid, Op: "follow stream",
+	Msg: "the signature is not a separate query parameter; use the signed URL unchanged, and append further parameters with &",
+}
+
+// hasMisplacedSignature reports whether r reads a stream with a signed URL that was escaped twice or
+// joined wrongly. The signature is then part of the agent's name or of another parameter, which
+// errors and the audit log would repeat.
+func hasMisplacedSignature(r *http.Request) bool {
+	if !isStreamRead(r) {
+		return false
+	}
+	texts := []string{r.URL.Path}
+	for name, values := range r.URL.Query() {
+		texts = append(append(texts, name), values...)
+	}
+	return slices.ContainsFunc(texts, signatureParameter.MatchString)
+}
 
 // failAsEvent sends a temporary error as a server-sent event, if r is from a reader of such events.
 // An EventSource reconnects only after a response with the status 200.

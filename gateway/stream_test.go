@@ -119,6 +119,43 @@ func TestStreams_ResumeAtAnotherNode(t *testing.T) {
 	other.call("GET", "/v1/streams/runs/a", "", "Last-Event-ID: "+second.lastID).want(t, 204, "")
 }
 
+// A connected reader gets the same events and ids as a later reader, whether the appends are small
+// or large, and whether it reads them one at a time or several together.
+func TestStreams_LiveReaderMatchesStore(t *testing.T) {
+	_, a := startStreams(t, 1)
+	a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
+	reader := a.follow("/v1/streams/a")
+	var live []string
+	read := func(count int) {
+		for range count {
+			event := reader.next()
+			live = append(live, event+reader.lastID)
+		}
+	}
+	add := func(body string) { a.call("POST", "/v1/streams/a", body).want(t, 200, "") }
+	for i, count := range []int{1, 1, 3, 600, 2, hawser.MaxAppendValues, 1} {
+		body := appendBody(strings.Repeat("0,", count-1)+fmt.Sprint(i), "")
+		add(body)
+		add(body) // a retry adds nothing
+		read(count)
+	}
+	add(strings.Replace(appendBody("7", ""), `"1"`, `"2"`, 1))
+	read(2)
+	add(appendBody("8", ""))
+	add(appendBody("9", ""))
+	read(3)
+	add(appendBody("10", `, "close": true`))
+	read(2)
+	reader.want("")
+	later := a.follow("/v1/streams/a")
+	for i, got := range live {
+		if event := later.next(); got != event+later.lastID {
+			t.Fatalf("event %d: the connected reader got %s, and the later reader %s%s", i, got, event, later.lastID)
+		}
+	}
+	later.want("")
+}
+
 // Readers learn that events have expired, or that the agent was deleted.
 func TestStreams_ExpiryAndDeletion(t *testing.T) {
 	c, a := startStreams(t, 1)
@@ -202,6 +239,42 @@ func TestStreams_SignedURL(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// A URL that was signed for an existing agent does not read a later agent with the same name.
+func TestStreams_SignedURLEndsWithItsAgent(t *testing.T) {
+	_, a := startStreams(t, 1)
+	var previous string
+	for _, removal := range []string{"?purge=true", "", "?purge=true"} {
+		var signed struct{ Path string }
+		a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
+		a.call("POST", "/v1/streams/a", appendBody("1", "")).want(t, 200, "")
+		a.call("POST", "/v1/stream-urls/a", "").want(t, 200, "").decode(t, &signed)
+		a.follow(signed.Path).want(`"value":1`)
+		if previous != "" {
+			a.follow(previous).want(`"reason":"deleted"`, "")
+			a.call("GET", previous+"&offset=-1", "").want(t, 404, "not_found")
+		}
+		a.call("DELETE", "/v1/state/a"+removal, "").want(t, 204, "")
+		previous = signed.Path
+	}
+}
+
+// A signed URL that was escaped or joined wrongly gets an error that names the mistake, and that
+// contains no part of the signature.
+func TestStreams_MisplacedSignature(t *testing.T) {
+	_, a := startStreams(t, 1)
+	var signed struct{ Path string }
+	a.call("POST", "/v1/stream-urls/a", "").want(t, 200, "").decode(t, &signed)
+	_, signature, _ := strings.Cut(signed.Path, "=")
+	for before, want := range map[string]string{
+		"?after=now?signature=": "separate", "?offset=-1?signature=": "separate", "?namespace=b?signature=": "separate",
+		"%3Fsignature%3D": "separate", "&signature=": "separate", "?signature%3D": "separate", "?after=": "expected the id",
+	} {
+		if got := a.call("GET", "/v1/streams/a"+before+signature, "").want(t, 400, "invalid"); !strings.Contains(got.body, want) || strings.Contains(got.body, signature[:8]) {
+			t.Errorf("%s: got %s", before, got.body)
+		}
+	}
 }
 
 // A reader that accepts nothing delays neither the writer nor another reader. Above the connection

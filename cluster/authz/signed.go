@@ -23,10 +23,11 @@ import (
 // unpadded base64url form of:
 //
 //	expiry   8 bytes, Unix milliseconds
+//	created  8 bytes, the time of the agent's first version in Unix nanoseconds, or 0
 //	proof    1 byte, the issuer's auth.Proof
 //	issuer   the ID of the issuer's token, the identity in its certificate, or nothing
 //	mac      HMAC-SHA256 of the stream's name and the fields above
-const signatureHead = 9
+const signatureHead = 17
 
 var signatureEncoding = base64.RawURLEncoding.Strict()
 
@@ -50,10 +51,11 @@ func appendMAC(dst, key []byte, id hawser.AgentID, fields []byte) []byte {
 }
 
 // Sign returns a signature for the stream id in the name of the caller of ctx, and the time at
-// which it expires.
-func (g *Guard) Sign(ctx context.Context, key []byte, id hawser.AgentID, ttl time.Duration) (signature string, expires time.Time) {
+// which it expires. created is the time of the agent's first version, or 0 if it has no version.
+func (g *Guard) Sign(ctx context.Context, key []byte, id hawser.AgentID, created int64, ttl time.Duration) (signature string, expires time.Time) {
 	expires = g.cfg.Now().Add(ttl).Truncate(time.Millisecond)
 	fields := binary.BigEndian.AppendUint64(nil, uint64(expires.UnixMilli()))
+	fields = binary.BigEndian.AppendUint64(fields, uint64(created))
 	switch c := callerOf(ctx); {
 	case c == nil || c.Proof == auth.Nothing:
 		fields = append(fields, byte(auth.Nothing))
@@ -68,6 +70,10 @@ func (g *Guard) Sign(ctx context.Context, key []byte, id hawser.AgentID, ttl tim
 
 // Permit is the authorization of a reader whose call does not arrive through gRPC.
 type Permit struct {
+	// Created is the time of the first version of the agent for which the reader's URL was signed.
+	// It is 0 if the reader has no signature, or if the agent had no version.
+	Created int64
+
 	guard  *Guard
 	caller *caller
 	// expires is the expiry of the reader's signature, or zero if the reader has none.
@@ -95,6 +101,7 @@ func (g *Guard) AdmitSigned(ctx context.Context, address string, key []byte, sig
 		return auth.With(ctx, c.Caller), nil, errBadSignature
 	}
 	p := &Permit{guard: g, caller: c, expires: time.UnixMilli(int64(binary.BigEndian.Uint64(fields)))}
+	p.Created = int64(binary.BigEndian.Uint64(fields[8:]))
 	switch issuer := fields[signatureHead:]; auth.Proof(fields[signatureHead-1]) {
 	case auth.Token:
 		g.readTokenID(ctx, c, access.TokenID(issuer))

@@ -99,6 +99,7 @@ func (p *Interceptor) OpenStream(ctx context.Context, req feed.Request) (_ feed.
 		slot.Close()
 		return nil, err
 	}
+	reader.Bind(permit.Created)
 	return &admittedReader{reader, permit, slot}, nil
 }
 

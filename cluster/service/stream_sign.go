@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"math"
 	"net/url"
 	"time"
 
@@ -40,10 +41,29 @@ func (s *Service) SignStream(ctx context.Context, r *hawserv1.SignStreamRequest)
 			if err != nil {
 				return nil, err
 			}
-			signature, expires := b.Access.Sign(ctx, key, agent, ttl)
+			created, err := b.agentCreated(ctx, agent)
+			if err != nil {
+				return nil, err
+			}
+			signature, expires := b.Access.Sign(ctx, key, agent, created, ttl)
 			return &hawserv1.SignStreamResponse{Header: b.nodeHeader(), Path: signedPath(agent, signature), Expires: timestamppb.New(expires)}, nil
 		},
 	})
+}
+
+// agentCreated returns the time of an agent's first version, or 0 if it has no version. That time
+// distinguishes the agent from later agents with the same name.
+func (b *Backend) agentCreated(ctx context.Context, id hawser.AgentID) (int64, error) {
+	if err := b.linearizable(ctx); err != nil {
+		return 0, err
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return 0, err
+	}
+	defer closeView(view)
+	page, err := stream.Read(view.Tx(), id, math.MaxUint64)
+	return page.Created, err
 }
 
 // signedPath returns the path and query with which the HTTP API serves a stream.

@@ -41,7 +41,9 @@ func TestStreamFollow(t *testing.T) {
 	if got := follow("--after", first.ID); !strings.HasPrefix(got.stdout, "lo\n") {
 		t.Errorf("%+v", got)
 	}
-	if got := follow("--after", "17"); got.code != cmdutil.ExitUsage {
-		t.Errorf("%+v", got)
+	for _, flag := range []string{"--after=17", "--count=-1"} {
+		if got := follow(flag); got.code != cmdutil.ExitUsage {
+			t.Errorf("%s: %+v", flag, got)
+		}
 	}
 }

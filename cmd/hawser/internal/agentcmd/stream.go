@@ -34,6 +34,9 @@ Examples:
 			&cli.IntFlag{Name: "count", Usage: "exit after `N` events", DefaultText: "at the end of the stream"},
 		},
 		Action: func(c *cli.Context) error {
+			if c.Int("count") < 0 {
+				return cmdutil.UsageErrorf("--count %d: must not be negative", c.Int("count"))
+			}
 			start := client.StreamFromNow()
 			if after := c.String("after"); after != "now" {
 				position, err := hawser.ParseStreamPosition(after)
