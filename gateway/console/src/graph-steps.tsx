@@ -135,7 +135,9 @@ function Original({ fork: { origin, checkpoint } }: { fork: NonNullable<GraphHis
           <Name>{agent}</Name>
         </a>
       </h3>
-      {data ? (
+      {data?.steps.length === 0 && !data.isMalformed ? (
+        <p class="muted">The original has no steps after the point of this fork.</p>
+      ) : data ? (
         <StepList
           scope={{ namespace, subgraphs: data.subgraphs, until: undefined, points: undefined }}
           history={data}
@@ -217,7 +219,7 @@ function TaskRow({
   const tokens = input + output;
   const hasPaused = state === "done" && step.before.tasks.some((one) => one.questions.length > 0);
   const notes = [
-    calls.length > 0 && `ran ${calls.map(nameOf).join(", ")}`,
+    calls.length > 0 && `${state === "done" ? "ran" : "in"} ${calls.map(nameOf).join(", ")}`,
     requested.length > 0 && `calls ${requested.map(nameOf).join(", ")}`,
     task.changed.length > 0 && `changed ${task.changed.join(", ")}`,
     subgraphs.length > 0 && "has a subgraph",

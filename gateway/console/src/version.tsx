@@ -359,8 +359,8 @@ function State({ namespace, version, preview, more }: StateProps) {
       )}
       {preview.graph && preview.graph.rebuilt.length > 0 && (
         <p class="muted">
-          The console rebuilt <Name>{preview.graph.rebuilt.join(", ")}</Name> from stored writes. A custom reducer may give a
-          different value.
+          The console rebuilt these fields from stored writes: <Name>{preview.graph.rebuilt.join(", ")}</Name>. A custom reducer
+          may give a different value.
         </p>
       )}
       {!isComplete && (

@@ -130,7 +130,7 @@ test("a running thread", async () => {
   );
   for (const save of saves.slice(0, end)) await saveVersion(hawser, save);
   await visit("agent/live/order");
-  await row(page, /tools unfinished .*task \(researcher\) · has a subgraph/).waitFor();
+  await row(page, /tools unfinished in task \(researcher\) · has a subgraph/).waitFor();
   for (const save of saves.slice(end)) await saveVersion(hawser, save);
   await row(page, "ran send_email").waitFor();
   assert.deepEqual(faults, []);
@@ -209,6 +209,22 @@ test("the status filter", async () => {
   await rename(done, "langgraph/new", running(lease));
   await rename(done, "langgraph/new/tools:1");
   await expectNames("langgraph/new");
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the first screen and the thread's own screen report a crash, and do not call it a question.
+test("a crashed thread and a waiting thread are marked", async () => {
+  const done = savesOf("order").at(-1) as Save;
+  await saveVersion(hawser, { ...done, agent: "given-up/thread", labels: { ...done.labels, "hawser.crashed": "4" } });
+  await visit("");
+  await page.getByRole("link", { name: /threads? ha(s|ve) crashed/ }).waitFor();
+  await page.getByRole("link", { name: "waiting for your answer" }).waitFor();
+  await visit("agent/langgraph/reorder");
+  await page.locator(".lead + p").getByRole("link", { name: "One thing is waiting for your answer" }).waitFor();
+  await visit("agent/given-up/thread");
+  await page.getByText("The thread has crashed: its process died 4 times").waitFor();
+  await page.getByRole("link", { name: "Resume or dismiss it" }).click();
+  await page.getByRole("heading", { name: "given-up/thread has crashed" }).waitFor();
   assert.deepEqual(faults, []);
 });
 

@@ -44,7 +44,7 @@ try {
   const shots = [
     { name: "now", address: "", ready: ".charts", viewport: { width: 1180, height: 1180 } },
     { name: "agents", address: "#/agents", ready: ".agents tbody th" },
-    { name: "agent", address: "#/agent/crew/writer?at=14", ready: ".conversation .new", viewport: { width: 1180, height: 940 } },
+    { name: "agent", address: "#/agent/crew/writer?at=14", ready: ".conversation .new", viewport: { width: 1180, height: 1120 } },
     {
       name: "agent-dark",
       address: "#/agent/crew/buyer?at=12&from=9&show=changes",
@@ -54,19 +54,19 @@ try {
     { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
     { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
     { name: "waiting", address: "#/waiting", ready: ".operation label", viewport: { width: 1180, height: 1090 } },
-    { name: "thread", address: "#/agent/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
-    {
-      name: "fork",
-      address: "#/agent/langgraph/thrifty",
-      ready: "[aria-label='The original'] .task",
-      viewport: { width: 1180, height: 1100 },
-    },
-    // This screenshot comes last, because it kills the leader.
+    // This screenshot kills the leader. It precedes the threads, whose forks would add events to the timeline.
     {
       name: "history",
       address: "#/history?last=hour",
       ready: ".moments li:has-text('in place of n')",
       viewport: { width: 1180, height: 1140 },
+    },
+    { name: "thread", address: "#/agent/langgraph/order", ready: ".nested .task", viewport: { width: 1180, height: 1100 } },
+    {
+      name: "fork",
+      address: "#/agent/langgraph/thrifty",
+      ready: "[aria-label='The original'] .task",
+      viewport: { width: 1180, height: 1000 },
     },
   ];
   for (const { name, address, ready, viewport = { width: 1180, height: 760 }, colorScheme = "light" as const } of shots) {

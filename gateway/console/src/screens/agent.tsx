@@ -15,10 +15,11 @@ import { columnOf } from "../lanes";
 import type { Past } from "../moments";
 import { Output } from "../output";
 import { change, go, here, href, type Place } from "../route";
+import { isThread } from "../status";
 import { Timeline, useColumns } from "../timeline";
 import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
-import { useWaiting } from "../waiting";
+import { type Known, useWaiting } from "../waiting";
 
 const maxRecent = 3; // recent events that are listed
 const maxTitleLength = 80; // the longest name that is shown in a large font
@@ -39,6 +40,8 @@ export function AgentScreen({ place }: { place: Place }) {
   const claim = useLoad((signal) => fetchJSON<Holding>(path("claims", name), { query, signal }), []);
   const inbox = useLoad((signal) => fetchJSON<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
   const anomalies = useAnomalies(namespace, name);
+  const showsWaiting = agent.data ? !agent.data.version || isThread(agent.data) : Boolean(agent.error);
+  const waiting = useWaiting(namespace, name, 5000, showsWaiting);
 
   const columns = useColumns();
   const head = agent.data?.version?.version ?? 0;
@@ -80,7 +83,7 @@ export function AgentScreen({ place }: { place: Place }) {
       <>
         <Title name={name} />
         <Pending error={agent.error} />
-        {agent.error && <Blocked namespace={namespace} name={name} />}
+        {showsWaiting && <Blocked name={name} known={waiting.known} />}
       </>
     );
   }
@@ -98,7 +101,8 @@ export function AgentScreen({ place }: { place: Place }) {
   // Wait until all parts have loaded, because a late part would shift the versions under the
   // pointer.
   const parts = [shown, claim, inbox, anomalies, ...(versions.length > 0 ? [past] : [])];
-  const isComplete = head === 0 || parts.every(({ data, error }) => data || error);
+  const isWaitingLoaded = !showsWaiting || waiting.known || waiting.error;
+  const isComplete = head === 0 || (Boolean(isWaitingLoaded) && parts.every(({ data, error }) => data || error));
   const pick = (at: number, from?: number) => {
     const isSeen = versions.some((version) => version.version === at);
     go(
@@ -121,7 +125,7 @@ export function AgentScreen({ place }: { place: Place }) {
           </>
         )}
       </p>
-      {!agent.data.version && <Blocked namespace={namespace} name={name} />}
+      {showsWaiting && <Blocked name={name} known={waiting.known} />}
       <Inbox messages={inbox.data?.messages ?? []} />
       <AnomalyList found={anomalies.data} />
       <Output namespace={namespace} name={name} />
@@ -320,18 +324,23 @@ async function around(
   return { versions, effects };
 }
 
-/**
- * Links to the agent's items that wait for a person. It is shown for an agent without a version,
- * which has no timeline to display its effects.
- */
-function Blocked({ namespace, name }: { namespace: string | undefined; name: string }) {
-  const { known } = useWaiting(namespace, name, 5000);
-  const waiting = known?.all.filter((one) => one.agent === name).length ?? 0;
-  if (waiting === 0) return null;
+/** Reports an agent's crash, or counts its other waiting items, with a link to their forms. */
+function Blocked({ name, known }: { name: string; known: Known | undefined }) {
+  const waiting = known?.all.filter((one) => one.agent === name) ?? [];
+  const crash = waiting.find(({ kind }) => kind === "crash");
+  if (waiting.length === 0) return null;
+  if (crash) {
+    return (
+      <p>
+        <span class="needed">The thread has crashed:</span> {crash.text}. <a href={href("waiting", name)}>Resume or dismiss it</a>
+        .
+      </p>
+    );
+  }
   return (
     <p>
       <a href={href("waiting", name)}>
-        {countItems(waiting, true)} {waiting === 1 ? "is" : "are"} waiting for your answer
+        {countItems(waiting.length, true)} {waiting.length === 1 ? "is" : "are"} waiting for your answer
       </a>
       .
     </p>

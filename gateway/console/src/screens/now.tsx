@@ -121,20 +121,32 @@ function abandoned(left: readonly Moment[]): Alert[] {
   }));
 }
 
-/** Returns one entry that links to the screen of waiting items. */
+/** Returns one entry for crashed threads and one for all other waiting items. Both link to the screen of waiting items. */
 function waits(known: Known | undefined): Alert[] {
-  const waiting = known?.all ?? [];
-  const [oldest] = waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
-  if (!oldest) return [];
-  const cause = `${countItems(waiting.length, known?.scannedTo === undefined)} ${waiting.length === 1 ? "is" : "are"} waiting for your answer`;
-  return [
-    {
+  const all = known?.all.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since)) ?? [];
+  const crashes = all.filter(({ kind }) => kind === "crash");
+  const others = all.filter(({ kind }) => kind !== "crash");
+  const isComplete = known?.scannedTo === undefined;
+  const alerts: Alert[] = [];
+  if (crashes[0]) {
+    const threads = `${isComplete ? "" : "at least "}${count(crashes.length, "thread")}`;
+    alerts.push({
+      id: "crashes",
+      cause: <a href={href("waiting")}>{`${capitalize(threads)} ${crashes.length === 1 ? "has" : "have"} crashed`}</a>,
+      follows: "A crashed thread stays unfinished until a program resumes it.",
+      since: crashes[0].since,
+    });
+  }
+  if (others[0]) {
+    const cause = `${countItems(others.length, isComplete)} ${others.length === 1 ? "is" : "are"} waiting for your answer`;
+    alerts.push({
       id: "waiting",
       cause: <a href={href("waiting")}>{cause}</a>,
       follows: "These agents continue when you have answered.",
-      since: oldest.since,
-    },
-  ];
+      since: others[0].since,
+    });
+  }
+  return alerts;
 }
 
 function Nodes({ cluster }: { cluster: Cluster }) {
