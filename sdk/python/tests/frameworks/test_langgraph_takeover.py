@@ -269,3 +269,8 @@ def test_a_postgresql_string_is_rejected_without_its_password(kind, text):
     with pytest.raises(Invalid, match="is for PostgreSQL") as raised:
         kind.from_conn_string(text)
     assert "hunter2" not in str(raised.value)
+
+
+def test_unfinished_rejects_a_name_in_place_of_a_graph(hawser):
+    with pytest.raises(TypeError, match="graph must be a compiled graph, not str"):
+        list(HawserSaver(hawser).unfinished("chat"))

@@ -466,13 +466,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
         Yields:
             The config of a thread, with the strings and numbers from the config of the crashed run.
         """
-        with contextlib.closing(takeovers(self, None if graph is None else topic_of(graph.name))) as found:
+        with contextlib.closing(takeovers(self, _topic(graph))) as found:
             for takeover in found:
                 yield takeover.enter()
 
     async def aunfinished(self, graph: Any = None) -> AsyncIterator[RunnableConfig]:
         """Async version of :meth:`unfinished`."""
-        found = takeovers(self, None if graph is None else topic_of(graph.name))
+        found = takeovers(self, _topic(graph))
         try:
             while takeover := await _wait(lambda: next(found, None), lambda: None):
                 yield takeover.enter()
@@ -646,6 +646,15 @@ class HawserSaver(BaseCheckpointSaver[str]):
             return current + 1
         number = int(current.partition(".")[0]) if current else 0
         return f"{number + 1:0{DIGITS}}.{secrets.token_hex(4)}"
+
+
+def _topic(graph: Any) -> str | None:
+    """Return the queue topic of a graph's threads, or None for the threads of all graphs."""
+    if graph is None:
+        return None
+    if not hasattr(graph, "name"):
+        raise TypeError(f"graph must be a compiled graph, not {type(graph).__name__}")
+    return topic_of(graph.name)
 
 
 async def _await_saved(log: CheckpointLog, change: Change) -> None:
