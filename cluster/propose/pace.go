@@ -53,12 +53,12 @@ type pacer struct {
 func (p *pacer) answer(proposals []*proposal, results []fsm.Result, took time.Duration, now time.Time) {
 	callers, voter := p.turns.advance(results)
 	for _, c := range proposals {
-		if !c.isTxn {
+		if !c.isLast {
 			callers++
 		}
 	}
 	probe := voter
-	if !proposals[0].isTxn {
+	if !proposals[0].isLast {
 		probe = proposals[0].agent
 	}
 	switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/internal/async"
@@ -128,12 +129,12 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		note = p.cfg.Note(ctx, c)
 	}
 	waiting := p.encode(c, note, traits.Bytes)
-	waiting.delayable, waiting.agent, waiting.isTxn = p.votes.canDelay(c), traits.New.ID, false
+	waiting.delayable, waiting.agent, waiting.isLast = p.votes.canDelay(c), traits.New.ID, false
 	switch c := c.(type) {
-	case *twophase.BeginTxn:
-		waiting.isTxn = true
+	case *twophase.BeginTxn, *stream.Append:
+		waiting.isLast = true
 	case *twophase.VoteTxn:
-		waiting.isTxn, waiting.agent = true, c.Agent
+		waiting.isLast, waiting.agent = true, c.Agent
 	}
 	if err := p.enqueue(waiting, traits.Bulk); err != nil {
 		p.reuse(waiting)

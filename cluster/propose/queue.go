@@ -21,9 +21,10 @@ type proposal struct {
 	// delayable is set if the command may wait so that it shares a log entry with later commands;
 	// see voteTracker.
 	delayable bool
-	// isTxn is set if the command begins a transaction or votes. Its result alone causes no further
-	// command; see turns.
-	isTxn bool
+	// isLast is set if the caller sends no further command right after the result. That holds for
+	// the begin of a transaction and a vote (see turns), and for an append to an output stream,
+	// whose writer then pauses.
+	isLast bool
 	// agent is the agent that saves or votes, or zero. The pacer uses it to detect callers that
 	// submit again after each result.
 	agent hawser.AgentID

@@ -13,9 +13,9 @@ const (
 	// the start of a slot.
 	minPause, maxPause = 40 * time.Millisecond, 440 * time.Millisecond
 	// slotLength is the interval at which groups of writers append.
-	slotLength = 40 * time.Millisecond
+	slotLength = 20 * time.Millisecond
 	// slotWriters is the number of writers that fill a slot.
-	slotWriters = 40
+	slotWriters = 20
 )
 
 // Pacer schedules the next append of each writer. It divides time into slots. The writers of one
