@@ -121,7 +121,8 @@ func run(t *testing.T, all []workload.Workload, conn *client.Client, web []strin
 	var group sync.WaitGroup
 	defer group.Wait()
 	for id := range clients * len(all) {
-		group.Go(func() { all[id%len(all)].Run(ctx, id, conn, rand.New(rand.NewPCG(1, uint64(id)))) })
+		// The clients of a workload need consecutive IDs, because the ID selects a client's role.
+		group.Go(func() { all[id/clients].Run(ctx, id, conn, rand.New(rand.NewPCG(1, uint64(id)))) })
 	}
 	for id, w := range all {
 		if over, ok := w.(workload.OverHTTP); ok {
