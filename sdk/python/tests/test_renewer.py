@@ -192,6 +192,9 @@ PATCHES = {
 
 GREEN = """
 import subprocess, threading, time
+from hawserdb._renewer import renewer
+spawn = renewer._spawn
+renewer._spawn = lambda: (time.sleep(0.3), spawn())  # the main greenlet gets its lock during this start
 def other():
     with hawser.lock(name + "/other", ttl=ttl):
         time.sleep(600)

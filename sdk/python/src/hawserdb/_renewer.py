@@ -21,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Any
@@ -30,6 +31,7 @@ from ._lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot, now
 log = logging.getLogger("hawserdb")
 
 RESTART_INTERVAL = 1.0  # minimum seconds between two starts
+START_TIMEOUT = 5.0  # seconds for which a new lease waits while another greenlet starts the renewer
 MAX_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
 
 # The renewer skips the package's __init__, whose imports would double its start time.
@@ -81,6 +83,11 @@ class Renewer:
     def add(self, sent: float, due: float) -> Slot | None:
         """Return a slot for a lease that was opened at ``sent``, or None if no renewer can cover the lease."""
         with self._lock:
+            # A greenlet passes a lock that predates gevent's patch. If it then blocked the interpreter, the greenlet
+            # that is starting the renewer could not finish.
+            deadline = now() + START_TIMEOUT
+            while self._started == math.inf and now() < deadline:
+                time.sleep(0.005)
             self.maintain()
             if self.absent or len(self._lines) >= SLOTS:
                 return None
