@@ -321,6 +321,7 @@ func (f *testCluster) runExample(t *testing.T, dir, example string) {
 	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(f.Endpoints(), ","), "HAWSER_TIMEOUT=30s"}
 	example, _, _ = strings.Cut(example, " >")
 	example = strings.ReplaceAll(example, client.DefaultEndpoint, f.Nodes()[0].Client)
+	example = strings.ReplaceAll(example, "127.0.0.1:7480", f.Nodes()[0].HTTP)
 	got := executeIn(t, dir, f.bin, `{"step":1}`, env, shellWords(example)...)
 	for deadline := time.Now().Add(cmdtest.CommandTimeout); got.code == cmdutil.ExitFailure && time.Now().Before(deadline) && strings.Contains(got.stderr, "refused"); {
 		got = executeIn(t, dir, f.bin, "", env, shellWords(example)...) // a new leader does not know yet which nodes are alive
