@@ -23,6 +23,7 @@ var errRefused = errors.New("refused")
 type world struct {
 	mu       sync.Mutex
 	refused  bool
+	resets   int // number of dials that fail before the listener is closed
 	boot     uint64
 	lines    []*fakeConn
 	gossip   policy.Liveness
@@ -100,6 +101,10 @@ func (w *world) start(t *testing.T) *Detector {
 			if id != "n1" {
 				t.Errorf("line to %s", id)
 			}
+			if w.resets > 0 {
+				w.resets--
+				return nil, errors.New("connection reset")
+			}
 			if w.refused {
 				return nil, errRefused
 			}
@@ -146,6 +151,10 @@ func TestDetector_Faults(t *testing.T) {
 	}{
 		"nothing happens": {func(*world) {}, never, 0},
 		"killed":          {(*world).kill, 0, 10 * time.Millisecond},
+		"killed, the listener closes last": {func(w *world) {
+			w.do(func() { w.resets = 2 })
+			w.kill()
+		}, 0, 10 * time.Millisecond},
 		"killed, one sees it late": {func(w *world) {
 			w.agrees = false
 			w.kill()

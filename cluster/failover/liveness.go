@@ -12,10 +12,13 @@ import (
 )
 
 const (
-	// dialTimeout is the timeout for dialling the liveness connection. redialPause is the delay
-	// after a failed dial.
-	dialTimeout = 500 * time.Millisecond
-	redialPause = 100 * time.Millisecond
+	// dialTimeout is the timeout for dialling the liveness connection. The delay after a failed
+	// dial doubles from minRedialPause to redialPause. The first retries must be quick, because the
+	// kernel may close a dead process's connections before its listener. A dial in between is reset
+	// instead of refused, which does not prove that the process is dead.
+	dialTimeout    = 500 * time.Millisecond
+	minRedialPause = time.Millisecond
+	redialPause    = 100 * time.Millisecond
 	// pingAfter is the time without Raft contact after which the node pings the leader. pingTimeout
 	// is the timeout of one ping.
 	pingAfter   = 300 * time.Millisecond
@@ -56,7 +59,7 @@ func (d *Detector) follow(ctx context.Context, to target) {
 // leader is dead, because the address may be stale.
 func (d *Detector) maintainConn(ctx context.Context, to target) {
 	var leading uint64 // boot ID of the leader's process, once it is known
-	known := false
+	known, pause := false, minRedialPause
 	for ctx.Err() == nil {
 		line, err := d.dial(ctx, to.leader)
 		switch {
@@ -71,9 +74,11 @@ func (d *Detector) maintainConn(ctx context.Context, to target) {
 			d.setConnState(to, policy.ConnRefused)
 		}
 		if err != nil {
-			async.Sleep(ctx, redialPause)
+			async.Sleep(ctx, pause)
+			pause = min(2*pause, redialPause)
 			continue
 		}
+		pause = minRedialPause
 		opened := time.Now()
 		select {
 		case <-line.Done():
