@@ -24,6 +24,9 @@ const (
 	retryInterval     = 20 * time.Millisecond
 	slowRetryInterval = 200 * time.Millisecond
 	slowRetryAfter    = time.Second
+	// minRetryInterval is the delay after the first poll of the other voters. It doubles up to
+	// retryInterval, because the voters notice a killed leader within milliseconds of each other.
+	minRetryInterval = 2 * time.Millisecond
 	// aloneInterval replaces checkInterval while the only node of a cluster (see Config.Alone) is
 	// the leader.
 	aloneInterval = 5 * time.Second
@@ -308,6 +311,8 @@ func (d *Detector) nextDelay(asked bool, election policy.Election) time.Duration
 		return checkInterval
 	case !d.since.IsZero() && time.Since(d.since) > slowRetryAfter:
 		return slowRetryInterval
+	case !d.since.IsZero():
+		return min(max(time.Since(d.since), minRetryInterval), retryInterval)
 	}
 	return retryInterval
 }

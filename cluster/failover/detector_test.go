@@ -155,6 +155,11 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.resets = 2 })
 			w.kill()
 		}, 0, 10 * time.Millisecond},
+		"killed, one sees it a moment later": {func(w *world) {
+			w.agrees = false
+			w.kill()
+			time.AfterFunc(3*time.Millisecond, func() { w.do(func() { w.agrees = true }) })
+		}, 3 * time.Millisecond, 10 * time.Millisecond},
 		"killed, one sees it late": {func(w *world) {
 			w.agrees = false
 			w.kill()
