@@ -13,6 +13,7 @@ import (
 // ServeWhile runs a node with its HTTP API until use returns, and then stops the node. The context
 // of use ends when ctx ends or the node halts.
 func ServeWhile(ctx context.Context, cfg cluster.Config, use func(context.Context, *cluster.Node) error) error {
+	raiseTimerSlack()
 	defer tuneGC(ctx, false)()
 	// The node shares its machine with the agents, so its caches do not grow with the machine.
 	cfg.Resources.CacheSize = min(cluster.ResourcesFor(availableMemory(), 1).CacheSize, cluster.DefaultCacheSize)

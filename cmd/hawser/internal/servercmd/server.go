@@ -70,6 +70,7 @@ func runServer(env *cmdutil.Env, c *cli.Context) error {
 	logConfig(cfg.Logger, cfg)
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
+	raiseTimerSlack()
 	if env.Getenv("GOMEMLIMIT") == "" {
 		defer tuneGC(ctx, env.Getenv("GOGC") != "")()
 	}
