@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -26,6 +25,8 @@ import (
 type parameter struct {
 	in, name string
 	field    reflect.StructField
+	// isRequired is true if a request must have the parameter.
+	isRequired bool
 }
 
 // parameters describes the inputs of a route.
@@ -45,7 +46,7 @@ func parametersOf(t reflect.Type) parameters {
 	for _, field := range reflect.VisibleFields(t) {
 		for _, in := range []string{"path", "query", "header"} {
 			if name, ok := field.Tag.Lookup(in); ok {
-				p.list = append(p.list, parameter{in, name, field})
+				p.list = append(p.list, parameter{in, name, field, field.Tag.Get("required") != ""})
 			}
 		}
 		if kind, ok := field.Tag.Lookup("body"); ok {
@@ -86,7 +87,7 @@ func (p parameters) setAll(r *http.Request, query url.Values, in reflect.Value) 
 		default:
 			values = r.Header.Values(x.name)
 		}
-		if len(values) == 0 && x.field.Tag.Get("required") == "" {
+		if len(values) == 0 && !x.isRequired {
 			continue
 		}
 		if len(values) == 0 {
@@ -113,16 +114,23 @@ func (p parameters) instance(r *http.Request) string {
 }
 
 func (p parameters) checkNames(r *http.Request, query url.Values) error {
-	for _, name := range slices.Sorted(maps.Keys(query)) {
+	var unknown []string
+	for name := range query {
 		if !p.has("query", name) {
-			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("unknown query parameter %.40q for this route", name))
+			unknown = append(unknown, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
+	if len(unknown) > 0 {
+		return refuse(hawser.CodeInvalid, r, fmt.Sprintf("unknown query parameter %.40q for this route", slices.Min(unknown)))
+	}
+	for name := range r.Header {
 		isNoted := name == "Hawser-Instance" // every route accepts this header, because the audit log records it
 		if strings.HasPrefix(name, "Hawser-") && !isNoted && !p.has("header", name) {
-			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route does not accept the header %.40s", name))
+			unknown = append(unknown, name)
 		}
+	}
+	if len(unknown) > 0 {
+		return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route does not accept the header %.40s", slices.Min(unknown)))
 	}
 	return nil
 }
@@ -241,7 +249,7 @@ func headersOf(t reflect.Type) headers {
 	}
 	for _, field := range reflect.VisibleFields(t) {
 		if name, ok := field.Tag.Lookup("header"); ok {
-			h = append(h, parameter{"header", name, field})
+			h = append(h, parameter{in: "header", name: name, field: field})
 		}
 	}
 	return h

@@ -118,7 +118,7 @@ func (d document) operation(r route) object {
 			continue
 		}
 		p := object{"name": x.name, "in": x.in, "schema": d.text(x.field), "description": x.field.Tag.Get("doc")}
-		if x.in == "path" || x.field.Tag.Get("required") != "" {
+		if x.in == "path" || x.isRequired {
 			p["required"] = true
 		}
 		list = append(list, p)

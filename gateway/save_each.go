@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"sync"
@@ -68,6 +69,7 @@ func (s *Server) saveEach(ctx context.Context, in *saveEachRequest) (*saveEachAn
 	var saving sync.WaitGroup
 	for i := range parts {
 		saving.Go(func() {
+			growStack()
 			if saved, err := s.savePart(ctx, in, &parts[i], states[i]); err != nil {
 				out.Results[i].Problem = new(describe(err))
 			} else {
@@ -77,6 +79,15 @@ func (s *Server) saveEach(ctx context.Context, in *saveEachRequest) (*saveEachAn
 	}
 	saving.Wait()
 	return out, nil
+}
+
+// growStack grows the stack of a new goroutine to the size that a save needs. Otherwise the runtime
+// would copy the stack several times during the save, when the stack has many more frames.
+//
+//go:noinline
+func growStack() {
+	var frame [16 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // savePart handles one part as the route PUT /v1/state or POST /v1/append handles a request.

@@ -3,6 +3,10 @@
 
 package delta
 
+// minPackedTail is the size of the shortest tail that EncodeAppend compresses. A shorter tail, such as
+// the record of a small step, would shrink by only a few bytes.
+const minPackedTail = 256
+
 // EncodeAppend returns the delta that keeps the first keep bytes of a base of baseSize bytes, and
 // appends tail to them. It does not need the base itself.
 func EncodeAppend(baseSize, keep int64, tail []byte) []byte {
@@ -13,6 +17,9 @@ func EncodeAppend(baseSize, keep int64, tail []byte) []byte {
 	w.pending = len(tail)
 	w.finish()
 	h := header{Info: Info{BaseSize: baseSize, Size: keep + int64(len(tail))}, literals: int64(len(tail)), crc: checksum(tail), ops: w.ops}
+	if len(tail) < minPackedTail {
+		return append(h.appendHead(make([]byte, 0, maxHeader+len(h.ops)+len(tail)), formatRaw), tail...)
+	}
 	return h.appendPacked(make([]byte, 0, maxHeader+len(h.ops)+len(tail)/2), tail)
 }
 
