@@ -19,6 +19,9 @@ const (
 	LabelTopic = "hawser.topic"
 	// LabelWake is the time from which the agent is due, in milliseconds since 1970. 0 means now.
 	LabelWake = "hawser.wake"
+	// LabelRetries is the number of consecutive claims in which a worker saved a version but finished
+	// no work. Workers count those claims, because every save resets the cluster's count of failures.
+	LabelRetries = "hawser.retries"
 	// LabelListen is "true" or "false", and sets whether an unread message makes the agent due.
 	LabelListen = "hawser.listen"
 	// LabelLimit names a concurrency or rate limit. All agents with the same value share that

@@ -26,9 +26,6 @@ const (
 	// holds the real wake time, or noWake. The Python and TypeScript packages use the same format.
 	labelUnfinished = "hawser.unfinished"
 	noWake          = "none"
-	// labelRetries counts the consecutive claims that saved a version but finished no work. Each
-	// save resets the cluster's own count of failures.
-	labelRetries = "hawser.retries"
 	// inboxPage is the max number of messages that [Serve] reads from an agent's inbox at once.
 	inboxPage = 100
 )
@@ -50,7 +47,7 @@ type activation struct {
 	// isUnfinished is true if that version was saved in the middle of a step (labelUnfinished).
 	labels       map[string]string
 	isUnfinished bool
-	// retries is the value of labelRetries when the claim was granted, or 0 once a step has
+	// retries is the value of hawser.LabelRetries when the claim was granted, or 0 once a step has
 	// finished. The goroutine that detects a hang also reads it.
 	retries atomic.Int32
 	// isWoken is true if the agent's wake time has come and the step that handles this wake-up has
@@ -75,7 +72,7 @@ type activation struct {
 
 func newActivation(due client.DueClaim) *activation {
 	a := &activation{DueClaim: due, granted: time.Now()}
-	if retries, err := strconv.ParseInt(due.Head().Labels[labelRetries], 10, 32); err == nil {
+	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
 	a.saved(*due.Head())
@@ -103,7 +100,7 @@ func (a *activation) saved(v hawser.Version) {
 	if a == nil {
 		return
 	}
-	if v.Labels[labelRetries] == "" {
+	if v.Labels[hawser.LabelRetries] == "" {
 		a.retries.Store(0)
 	}
 	a.labels, a.isUnfinished = map[string]string{}, v.Labels[labelUnfinished] != ""
@@ -137,7 +134,7 @@ func (a *activation) saveOptions(isMidStep bool) []client.SaveOption {
 		labels[labelUnfinished], labels[hawser.LabelWake] = cmp.Or(labels[hawser.LabelWake], noWake), "0"
 	}
 	if isMidStep || a.isIgnoring {
-		labels[labelRetries] = strconv.Itoa(int(a.retries.Load()) + 1)
+		labels[hawser.LabelRetries] = strconv.Itoa(int(a.retries.Load()) + 1)
 	}
 	return []client.SaveOption{client.Labels(labels)}
 }

@@ -6,6 +6,7 @@ package alert
 import (
 	"strings"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -41,7 +42,7 @@ func (f *finder) failing(head *table.VersionRecord, owner *claim.Holder) error {
 	}
 	text, needsSignal, err := FailureText(f.claims.Tx, f.agent, head)
 	switch open := f.open(Crashing); {
-	case open != nil && (needsSignal || owner != nil && head.Labels[queue.LabelRetries] != ""): // an attempt that has saved may still fail
+	case open != nil && (needsSignal || owner != nil && head.Labels[hawser.LabelRetries] != ""): // an attempt that has saved may still fail
 		f.Due = append(f.Due, *open)
 	case needsSignal:
 		f.add(Crashing, head.Number, text)

@@ -4,12 +4,9 @@
 package queue
 
 import (
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 )
-
-// LabelRetries is the label in which workers count consecutive claims that saved a version but
-// finished no work. The index cannot count those claims, because every save resets its own count.
-const LabelRetries = "hawser.retries"
 
 // Failures returns the number of consecutive failed attempts of a served agent, or of an agent in a
 // queue of durable runs. head is the agent's newest version. Each postponement and each expired
@@ -31,5 +28,5 @@ func (x Index) Failures(a *table.Agent, head *table.VersionRecord) (uint64, erro
 		}
 	}
 	// The label already includes the attempt that saved head.
-	return e.failures + max(parseCount(head.Labels[LabelRetries]), 1) - 1, nil
+	return e.failures + max(parseCount(head.Labels[hawser.LabelRetries]), 1) - 1, nil
 }
