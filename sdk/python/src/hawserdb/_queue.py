@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._http import Interrupt
 from .agent import Owned
-from .errors import HawserError, OwnershipLost
+from .errors import HawserError, Invalid, OwnershipLost
 from .hold import LONG_POLL, Hold, checked_ttl, now
 from .message import Message
 from .version import Version
@@ -83,6 +83,13 @@ class Grant:
     def release(self) -> None:
         """Release the agent. If it is still due, any worker gets it again at once."""
         self.own.hold.release()
+
+
+def checked_grace(grace: float) -> float:
+    """Return a worker's grace period as a valid timeout, or raise Invalid."""
+    if not (isinstance(grace, int | float) and grace >= 0):
+        raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
+    return min(grace, threading.TIMEOUT_MAX)
 
 
 def postpone(own: Owned, seconds: float) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from . import _state
-from ._queue import Claimer, Grant, postpone
+from ._queue import Claimer, Grant, checked_grace, postpone
 from ._scheduler import spawn
 from ._scrub import scrub
 from ._takeover import log_loss
@@ -59,11 +59,10 @@ class Worker:
             raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
         if (limit := options["limit"]) is not None and not (isinstance(limit, int | float) and limit > 0):
             raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
-        if not (isinstance(grace, int | float) and grace >= 0):
-            raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
+        grace = checked_grace(grace)
         _state.encode(options["start"])
         prefix = checked_prefix(prefix)
-        self._step, self._concurrency, self._grace, self._options = step, concurrency, min(grace, threading.TIMEOUT_MAX), options
+        self._step, self._concurrency, self._grace, self._options = step, concurrency, grace, options
         self._ttl, self._is_scheduled = ttl, is_scheduled
         self._claimer = Claimer(db, prefix, ttl, serve=True)
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready

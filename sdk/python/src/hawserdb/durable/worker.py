@@ -15,7 +15,7 @@ from concurrent.futures import Future
 
 from .. import _state
 from .._batch import SaveBatcher
-from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, postpone
+from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, checked_grace, postpone
 from ..calls import in_thread
 from ..client import Hawser
 from ..errors import HawserError, Invalid, OwnershipLost
@@ -60,8 +60,7 @@ class Worker:
         loop_per_run: bool = False,
         signal_delay: float = 0,
     ) -> None:
-        if not grace >= 0:
-            raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
+        grace = checked_grace(grace)
         self._hawser, self._workflows = hawser, list(workflows.values())
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
