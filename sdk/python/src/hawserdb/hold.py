@@ -33,6 +33,7 @@ TTL = 3.0
 MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
 LEAST_TTL, MOST_TTL = MIN_TTL, MAX_TTL  # deprecated aliases
 LONG_POLL = 20.0
+KEEPER_LINGER = 1.0  # max seconds for which the renewal thread outlives the last hold, so that the next hold can reuse it
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 QUEUE_TIMEOUT = 60.0  # seconds that a blocked process stays in a queue; a hung process must not keep what it is granted
@@ -304,7 +305,7 @@ def held(hold: Hold, timeout: float | None) -> Iterator[Hold]:
 
 
 class Keeper:
-    """Renews all holds of a client on one thread, which exits when no hold is left."""
+    """Renews all holds of a client on one thread, which exits soon after the last hold has ended."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -336,7 +337,7 @@ class Keeper:
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
-                if not self._holds:
+                if not self._holds and self._wakes_at > now() + KEEPER_LINGER:
                     self._changed.notify()
 
     def _run(self, changed: threading.Condition) -> None:

@@ -6,11 +6,14 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import os
 import threading
 from collections.abc import Iterator
 
 from ..calls import in_thread
 from ..errors import HawserError
+from ._launcher import Launcher
 from .claim import log
 from .execution import TICK, Attempt, Execution
 from .futures import fire
@@ -23,12 +26,19 @@ OVERDUE = 20  # ticks after an attempt's limit until the run asks a person
 IDLE = 8  # ticks for which a shutdown waits for a workflow that runs no step
 
 
+@functools.cache
+def _launcher_of(_pid: int) -> Launcher:
+    """Return the launcher that starts a process's monitors within one tick. A forked process needs its own."""
+    return Launcher(TICK / 2)
+
+
 @contextlib.contextmanager
 def monitored(execution: Execution) -> Iterator[None]:
     """Monitor an execution for the duration of a block, and then wait for the steps that still run."""
     claim, ended = execution.journal.claim, threading.Event()
     thread = threading.Thread(target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True)
-    thread.start()
+    launcher = _launcher_of(os.getpid())
+    launcher.add(thread)
     try:
         yield
     except KeyboardInterrupt:
@@ -40,14 +50,17 @@ def monitored(execution: Execution) -> Iterator[None]:
             while execution.running and not claim.over.done():
                 execution.lock.wait(TICK)
         ended.set()
-        thread.join()
+        if launcher.cancel(thread):
+            _hold_back_cleanup_if_lost(execution)
+        else:
+            thread.join()
 
 
 def _monitor(execution: Execution, ended: threading.Event) -> None:
     journal = execution.journal
     shown = idle = 0  # the number of questions shown, and of idle ticks
     try:
-        while not ended.wait(TICK):
+        while not ended.is_set():
             journal.claim.confirm()
             journal.save_slow_attempt()
             if execution.is_waiting and execution.is_stopped and execution.attempts and shown < len(journal.questions):
@@ -61,10 +74,16 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
                 _check_attempt(execution, attempt)
             if idle == IDLE:
                 execution.abandon(OPEN)
+            ended.wait(TICK)
     except HawserError as error:
         if not execution.is_abandoned:
             log.warning("stopping run %r in this process: %s", execution.id, error)
         journal.claim.close()
+    _hold_back_cleanup_if_lost(execution)
+
+
+def _hold_back_cleanup_if_lost(execution: Execution) -> None:
+    journal = execution.journal
     if journal.claim.over.done() and journal.about.get("cleanup") and not journal.needs_cleanup:
         in_thread(_hold_back_cleanup, execution)
 

@@ -1,0 +1,52 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Starts threads after a short delay, so that work which ends sooner does not pay for a thread."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+
+
+class Launcher:
+    """Starts each thread between one and two intervals after it was added. Its own thread exits when no thread is pending."""
+
+    def __init__(self, interval: float) -> None:
+        self._interval = interval
+        self._lock = threading.Lock()  # guards the fields below
+        self._pending: set[threading.Thread] = set()
+        self._is_running = False
+
+    def add(self, thread: threading.Thread) -> None:
+        """Schedule the start of a thread."""
+        with self._lock:
+            if not self._is_running:
+                threading.Thread(target=self._run, name="hawserdb launcher", daemon=True).start()
+                self._is_running = True
+            self._pending.add(thread)
+
+    def cancel(self, thread: threading.Thread) -> bool:
+        """Prevent the start of a thread. Return False if the thread has already started."""
+        with self._lock:
+            was_pending = thread in self._pending
+            self._pending.discard(thread)
+            return was_pending
+
+    def _run(self) -> None:
+        while True:
+            with self._lock:
+                due = self._pending.copy()
+                if not due:
+                    self._is_running = False
+                    return
+            self._wait()
+            for thread in due:
+                # At the process's thread limit, the thread stays pending for the next round.
+                with self._lock, contextlib.suppress(RuntimeError):
+                    if thread in self._pending:
+                        thread.start()
+                        self._pending.remove(thread)
+
+    def _wait(self) -> None:
+        threading.Event().wait(self._interval)  # a program's tests may have replaced time.sleep
