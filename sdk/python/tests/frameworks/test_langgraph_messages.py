@@ -161,7 +161,7 @@ def test_an_unchanged_list_is_handled_in_groups(monkeypatch):
     for name in ("_fingerprint", "_build"):
         monkeypatch.setattr(_messages, name, mock.Mock(wraps=getattr(_messages, name)))
     assert load(serde, dump(serde, items)) == items
-    assert (_messages._fingerprint.call_count, _messages._build.call_count) == (4, 4)
+    assert (_messages._fingerprint.call_count, _messages._build.call_count) == (4, 1)
 
 
 @pytest.mark.parametrize("count", [1, 20])

@@ -13,8 +13,10 @@ The cache also has entries for groups of consecutive messages, so that a long li
 
 from __future__ import annotations
 
+import collections
 import operator
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import chain, compress, repeat
 from typing import Any, TypeVar
 
 import ormsgpack
@@ -124,7 +126,7 @@ class _ListWriter:
     def _add(self, fingerprint: bytes) -> _Entry | None:
         """Serialize messages and cache them. Return None if they cannot be cached."""
         try:
-            messages = _build(fingerprint)  # another thread may be changing the originals
+            messages = _build([fingerprint])  # another thread may be changing the originals
         except ormsgpack.MsgpackDecodeError:  # a message contains an ormsgpack.Ext
             return None
         if (data := self._serialize(messages)) is None:
@@ -146,10 +148,7 @@ def loads_typed(serde: SerializerProtocol, kind: str, data: bytes) -> Any:
     groups = [(group, _cache.get(b"".join(group))) for group in _groups(parts)]
     if not any(entry for _, entry in groups) and not any(map(_cache.get, parts)):
         return serde.loads_typed((kind, data))
-    items = []
-    for group, entry in groups:
-        items += _parse(serde, group, entry)
-    return items
+    return _read(serde, groups)
 
 
 def _groups(items: list[T]) -> list[list[T]]:
@@ -175,24 +174,47 @@ def _fingerprint(items: Sequence[Any]) -> bytes | None:
     return fingerprint if len(fingerprint) <= MAX_FINGERPRINT * len(items) else None
 
 
-def _build(fingerprint: bytes) -> list[Any]:
-    """Return new messages from a fingerprint, without validation."""
-    messages, new, assign = [], object.__new__, object.__setattr__
-    for name, fields, extra in zip(*ormsgpack.unpackb(fingerprint), strict=True):
-        messages.append(message := new(_CLASSES[name]))
-        assign(message, "__dict__", fields)
-        assign(message, "__pydantic_extra__", extra)
-        assign(message, "__pydantic_fields_set__", {*fields, *extra} if extra else set(fields))
-        assign(message, "__pydantic_private__", None)
+def _build(fingerprints: Iterable[bytes]) -> list[Any]:
+    """Return new messages from fingerprints, without validation.
+
+    All loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so a long list causes few
+    collections. Many collections would move the messages to the oldest generation, whose collections scan the whole heap.
+    """
+    parts = [*chain.from_iterable(map(ormsgpack.unpackb, fingerprints))]
+    names, fields, extras = ([*chain.from_iterable(parts[column::3])] for column in range(3))
+    messages: list[Any] = [*map(object.__new__, map(_CLASSES.__getitem__, names))]
+    attributes: dict[str, Iterable[object]] = {
+        "__dict__": fields,
+        "__pydantic_extra__": extras,
+        "__pydantic_fields_set__": map(set, fields),
+        "__pydantic_private__": repeat(None),
+    }
+    for name, values in attributes.items():
+        collections.deque(map(object.__setattr__, messages, repeat(name), values), maxlen=0)
+    for message in compress(messages, extras):
+        message.__pydantic_fields_set__.update(_extra_of(message))
     return messages
+
+
+def _read(serde: SerializerProtocol, groups: Iterable[tuple[list[bytes], _Entry | None]]) -> list[Any]:
+    """Return the items of groups, given the msgpack of each group's items and the group's cache entry."""
+    items: list[Any] = []
+    known: list[bytes] = []  # the fingerprints of consecutive groups that need no parsing
+    for parts, entry in groups:
+        if entry and entry.round_trips:
+            known.append(entry.fingerprint)
+            continue
+        if known:
+            items += _build(known)
+            known = []
+        items += _parse(serde, parts, entry)
+    return items + _build(known) if known else items
 
 
 def _parse(serde: SerializerProtocol, parts: list[bytes], entry: _Entry | None) -> list[Any]:
     """Return the items of a group, and record in its entry whether :func:`_build` returns equal messages."""
-    if entry and entry.round_trips:
-        return _build(entry.fingerprint)
     if len(parts) > 1:
-        items = [item for part in parts for item in _parse(serde, [part], _cache.get(part))]
+        items = _read(serde, [([part], _cache.get(part)) for part in parts])
     else:
         items = [serde.loads_typed((_MSGPACK, parts[0]))]
     if entry and _fingerprint(items) == entry.fingerprint:
