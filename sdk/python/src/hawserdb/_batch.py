@@ -10,8 +10,8 @@ import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
-from urllib.parse import urlencode
 
+from ._http import query_string
 from .errors import HawserError, OutcomeUnknown, from_problem
 
 if TYPE_CHECKING:
@@ -86,7 +86,7 @@ class SaveBatcher:
                 self._in_flight += 1
                 return [save]
         if append:
-            save.head["append"] = urlencode(append)
+            save.head["append"] = query_string(append)
         save.signal.acquire()
         with self._lock:
             if not self._waiting or len(self._waiting) >= MAX_PARTS:

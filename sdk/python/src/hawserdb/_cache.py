@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+import operator
 import os
 import threading
 import weakref
@@ -48,7 +49,7 @@ class LRUCache(Generic[T]):
             entry = self._used.get(agent) or self._make(agent)
             self._used[agent] = self._last[agent] = entry
             self._last.move_to_end(agent)
-            size = sum(other.size for other in self._last.values())
+            size = sum(map(operator.attrgetter("size"), self._last.values()))
             while len(self._last) > 1 and (len(self._last) > MAX_ENTRIES or size > MAX_BYTES):
                 size -= self._last.popitem(last=False)[1].size
         return entry

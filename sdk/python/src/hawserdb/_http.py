@@ -304,15 +304,20 @@ def _retire(endpoints: list[Endpoint]) -> None:
 
 
 def _target(path: str, query: Mapping[str, Any] | None) -> str:
-    """Return the path and the query of a request. urllib is slow, so it gets only the parts that need escaping."""
+    """Return the path and the query of a request."""
+    target = "/v1/" + (path if _PLAIN_PATH.fullmatch(path) else quote(path, safe="/"))
+    return f"{target}?{query_string(query)}" if query else target
+
+
+def query_string(query: Mapping[str, Any]) -> str:
+    """Encode query parameters. urllib is slow, so it gets only the parts that need escaping."""
     fields = []
-    for key, value in (query or {}).items():
+    for key, value in query.items():
         if type(value) not in (str, int) or type(key) is not str or not _PLAIN_QUERY.fullmatch(key):
             fields.append(urlencode({key: value}, doseq=True))
         else:
             fields.append(f"{key}={text if _PLAIN_QUERY.fullmatch(text := str(value)) else quote_plus(text)}")
-    target = "/v1/" + (path if _PLAIN_PATH.fullmatch(path) else quote(path, safe="/"))
-    return f"{target}?{'&'.join(filter(None, fields))}" if query else target
+    return "&".join(filter(None, fields))
 
 
 async def _sleep(seconds: float) -> None:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from collections.abc import Callable, Mapping
 from http.client import BadStatusLine, HTTPException, HTTPMessage, IncompleteRead, RemoteDisconnected
@@ -12,6 +13,7 @@ from typing import Any
 
 MAX_HEAD = 256 << 10  # bytes of all heads of a response, including interim responses and trailers
 MAX_HEADERS = 256
+MAX_CACHED_LINE = 128  # characters of the longest header line whose parsed form is cached
 MAX_CHUNK_LINE = 4096  # bytes of a chunk's size and extensions
 
 _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
@@ -24,20 +26,29 @@ _FRAMING = frozenset(("content-length", "transfer-encoding", "connection"))
 
 def request_head(method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None) -> bytes:
     """Return the head of a request whose body has ``length`` bytes. Raise ValueError if a field would break the framing."""
+    template, breaks = _request_template(method, tuple(headers), length is not None)
+    values = [value.decode("latin-1") if isinstance(value, bytes) else value for value in headers.values()]
+    head = template.format(target, host, length or 0, *values)
+    if head.count("\n") != breaks or head.count("\r") != breaks:
+        name = next((name for name, value in zip(headers, values, strict=True) if {"\r", "\n"} & {*f"{value}"}), "Host")
+        raise ValueError(f"the header {name!r} has an invalid value, which contains a line break")
+    return head.encode("latin-1")
+
+
+@functools.lru_cache(256)  # a program sends few combinations of headers
+def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> tuple[str, int]:
+    """Return a format string that takes the target, host, body length and header values, and the number of its lines."""
     if not _TOKEN.fullmatch(method):
         raise ValueError(f"invalid HTTP method {method!r}")
-    lines = [f"{method} {target} HTTP/1.1"]
-    defaults = {"host": "Host: " + host, "accept-encoding": "Accept-Encoding: identity"}
-    if length is not None or method in ("POST", "PUT", "PATCH"):
-        defaults["content-length"] = f"Content-Length: {length or 0}"
-    for name, value in headers.items():
-        line = f"{name}: {value.decode('latin-1') if isinstance(value, bytes) else value}"
-        if "\n" in line or "\r" in line or not _TOKEN.fullmatch(name):
-            raise ValueError(f"the header {name!r} has an invalid name, or a line break in its value")
+    defaults = {"host": "Host: {1}", "accept-encoding": "Accept-Encoding: identity"}
+    if has_body or method in ("POST", "PUT", "PATCH"):
+        defaults["content-length"] = "Content-Length: {2}"
+    for name in names:
+        if not _TOKEN.fullmatch(name):  # a token contains no braces
+            raise ValueError(f"the header {name!r} has an invalid name")
         defaults.pop(name.lower(), None)
-        lines.append(line)
-    lines[1:1] = defaults.values()
-    return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1")
+    lines = [method + " {0} HTTP/1.1", *defaults.values(), *(f"{name}: {{{index}}}" for index, name in enumerate(names, 3)), ""]
+    return "\r\n".join(lines) + "\r\n", len(lines)
 
 
 class Response:
@@ -96,32 +107,28 @@ class Response:
                 raise HTTPException(f"the headers of the response exceed {MAX_HEAD} bytes")
             return -1
         self._head_size += end.end() - at
-        first, *lines = data[at : end.start()].decode("latin-1").split("\n")
+        first, _, rest = data[at : end.start()].decode("latin-1").partition("\n")
         match = _STATUS.match(first)
         if not match:
             raise BadStatusLine(repr(first[:20]))
         status = int(match[2])
         if status >= 200:  # any other response is an interim one
-            self._begin_body(status, self._parse_headers(lines), is_old=match[1] == "0")
+            self._begin_body(status, self._parse_headers(rest), is_old=match[1] == "0")
         return end.end()
 
-    def _parse_headers(self, lines: list[str]) -> dict[str, str]:
+    def _parse_headers(self, text: str) -> dict[str, str]:
         """Store the headers, and return those that determine the framing, in lower case."""
+        lines = text.split("\n") if text else []
         if len(lines) > MAX_HEADERS:
             raise HTTPException(f"the response has more than {MAX_HEADERS} headers")
-        fields: list[tuple[str, str]] = []
-        for line in lines:
-            name, colon, value = line.partition(":")
-            if fields and line[:1] in " \t":  # an obsolete continuation line
-                fields[-1] = (fields[-1][0], fields[-1][1] + " " + line.strip(" \t\r"))
-            elif colon:
-                fields.append((name, value.strip(" \t\r")))
-            else:
-                raise HTTPException("a header of the response has no colon")
+        if "\n " in text or "\n\t" in text:
+            lines = _unfold(lines)
         framing: dict[str, str] = {}
-        for name, value in fields:
-            self.headers.set_raw(name, value)
-            if (key := name.lower()) in _FRAMING:
+        store = self.headers.set_raw
+        for line in lines:
+            name, value, key = (_short_field if len(line) <= MAX_CACHED_LINE else _field)(line)
+            store(name, value)
+            if key:
                 value = value.lower()
                 framing[key] = value if framing.get(key, value) == value else f"{framing[key]},{value}"
         return framing
@@ -185,6 +192,29 @@ class Response:
             self._head_size += end - at
             self.is_complete = not line
         return end
+
+
+def _unfold(lines: list[str]) -> list[str]:
+    """Join each obsolete continuation line to the header before it."""
+    joined = lines[:1]
+    for line in lines[1:]:
+        if line[:1] in " \t":
+            joined[-1] = joined[-1].rstrip(" \t\r") + " " + line.strip(" \t\r")
+        else:
+            joined.append(line)
+    return joined
+
+
+def _field(line: str) -> tuple[str, str, str]:
+    """Return a header's name and value. The third item is the name in lower case if the header affects the framing, or ""."""
+    name, colon, value = line.partition(":")
+    if not colon:
+        raise HTTPException("a header of the response has no colon")
+    key = name.lower()
+    return name, value.strip(" \t\r"), key if key in _FRAMING else ""
+
+
+_short_field = functools.lru_cache(256)(_field)  # most lines are the same in every response
 
 
 def _line(data: bytes, at: int, limit: int) -> tuple[bytes, int]:

@@ -110,6 +110,9 @@ class SaveCache:
     def keep(self, number: int, data: bytes, *, may_search: bool) -> None:
         """Record the version on which the next save builds, and its state if :meth:`delta` can use it."""
         last, hashed = self._encoded, self._hashed
+        if not (last or hashed or self.base[1] or (may_search and data)):  # the cache stays empty
+            self.base = (number, b"")
+            return
         if last and last.data:
             self._encoded = last = _Encoded(data, last.layout, last.overhead) if last.data is data else None
         is_kept = (may_search or (last is not None and last.data is data)) and len(data) <= MAX_STATE

@@ -565,8 +565,7 @@ def _is_numpy(value: Any) -> bool:
     return type(value).__module__ == "numpy" and hasattr(value, "dtype")
 
 
-def _sorted_json(data: Any) -> str:
-    return json.dumps(data, sort_keys=True)
+_sorted_json = json.JSONEncoder(sort_keys=True).encode
 
 
 def _place(path: Iterable[str | int]) -> str:

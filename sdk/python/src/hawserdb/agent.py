@@ -96,7 +96,7 @@ class Agent:
         self._seen: str | None = None
         self._lost: _UnconfirmedSave | None = None
         self._saves_often = False
-        """Whether the handle makes frequent small changes. It then also sends deltas for small states and to local nodes."""
+        """Whether the handle makes frequent small changes. It then sends deltas unless the state is small and the node is local."""
         self._cache = SaveCache()
         self._taken = 0
         """The number of the last message that receive has returned."""
@@ -256,7 +256,8 @@ class Agent:
 
     def _may_search(self, base: bytes) -> bool:
         """Report whether searching for a delta against ``base`` is worth its CPU time."""
-        return self._saves_often or (len(base) >= MIN_DELTA and not self._db._transport.is_local)
+        is_large, is_remote = len(base) >= MIN_DELTA, not self._db._transport.is_local
+        return (is_large or is_remote) if self._saves_often else (is_large and is_remote)
 
     def _latest(self) -> dict[str, str]:
         """Return the condition headers for a write that overwrites the current version."""
