@@ -4,12 +4,19 @@
 package main
 
 import (
+	"context"
+	"crypto/rand"
+	"errors"
 	"flag"
+	mathrand "math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/loadgen"
 	"github.com/hawserdb/hawser/internal/proc/procfs"
 	"github.com/hawserdb/hawser/internal/testutil"
 )
@@ -45,12 +52,48 @@ func TestClusterCosts(t *testing.T) {
 				PerSecond float64 `json:"ops_s"`
 			}](t, three.want(t, cmdutil.ExitOK, "", args...).stdout).PerSecond
 		}
-		var saves, txns []float64
+		var saves, txns, bounds []float64
 		for range *clusterCostRounds {
 			saves = append(saves, rate("bench", "save"))
 			txns = append(txns, rate("bench", "txn", "--agents", "64"))
+			bounds = append(bounds, three.plainTxnRate(t))
 		}
 		median := func(rates []float64) float64 { return slices.Sorted(slices.Values(rates))[len(rates)/2] }
 		t.Logf("RESULT: 16 clients, transactions of 2 of 64 agents per second: %.0f; saves: %.0f; %.2f times", median(txns), median(saves), median(txns)/median(saves))
+		t.Logf("RESULT: the same commands as plain saves, per second: %.0f; %.2f times", median(bounds), median(bounds)/median(saves))
 	})
+}
+
+// plainTxnRate returns an upper bound for the rate of voted transactions. It replaces the three
+// commands of a transaction by plain saves: an empty one, and then one for each of two random agents.
+// Mutexes in this process replace the agents' queues, and no node notifies a participant.
+func (f *testCluster) plainTxnRate(t *testing.T) float64 {
+	t.Helper()
+	const clients, participants = 16, 64
+	c := f.dial(t, "plain")
+	var turns [participants]sync.Mutex
+	var agents [participants + clients]*client.Agent
+	for i := range agents {
+		agents[i] = c.Agent("plain/" + rand.Text())
+	}
+	save := func(ctx context.Context, agent, size int) error {
+		state := make([]byte, size)
+		_, _ = rand.Read(state) // documented never to fail
+		_, err := agents[agent].Save(ctx, state)
+		return err
+	}
+	var tally loadgen.Tally
+	took := tally.Run(t.Context(), clients, func(ctx context.Context, i, _ int) error {
+		err, pair := save(ctx, participants+i, 0), mathrand.Perm(participants)[:2]
+		slices.Sort(pair)
+		for _, agent := range pair {
+			turns[agent].Lock()
+			defer turns[agent].Unlock()
+		}
+		return errors.Join(err, loadgen.Each(ctx, len(pair), len(pair), func(k int) error { return save(ctx, pair[k], 1<<10) }))
+	}, *clusterCostTime/8, func() { time.Sleep(*clusterCostTime) })
+	if err := tally.Err(); err != nil {
+		t.Fatal(err)
+	}
+	return loadgen.PerSecond(tally.Count(), took)
 }

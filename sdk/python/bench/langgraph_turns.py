@@ -6,7 +6,7 @@
 ``TURNS`` lists the lengths of the threads, whose earlier turns are passed as one input. ``STEPS`` is the number of
 measured turns. ``WAYS`` lists ``sync`` and ``async``. ``SAVERS`` lists the checkpointers, and the last one is the
 baseline: ``hawser``, ``hawser3`` (three nodes), ``sqlite``, ``postgres``, or ``none`` for LangGraph's own work.
-``DURABILITY`` is passed to LangGraph.
+``floor`` adds only the requests to that work, and needs ``WAYS=sync STORED=0``. ``DURABILITY`` is passed to LangGraph.
 
 The benchmark then runs every turn of a thread of ``STORED`` turns, and prints the stored size. 0 skips that part.
 """
@@ -28,7 +28,14 @@ from common import Client, Figures, System, compare, serve, setting
 from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
 from langgraph.graph import END, START, MessagesState, StateGraph
 
-NAMES = {"hawser": "Hawser", "hawser3": "Hawser, 3 nodes", "none": "no checkpointer", "sqlite": "SQLite", "postgres": "PostgreSQL"}
+NAMES = {
+    "hawser": "Hawser",
+    "hawser3": "Hawser, 3 nodes",
+    "none": "no checkpointer",
+    "sqlite": "SQLite",
+    "postgres": "PostgreSQL",
+    "floor": "empty saves",
+}
 WORDS = (Path(__file__).resolve().parents[3] / "docs/operations.md").read_text(encoding="utf-8").split()
 WARM_UP = 2  # turns before a measurement
 _random = random.Random(1)
@@ -74,6 +81,10 @@ class Conversation:
     async def _open(self, way: str) -> Any:
         if self._kind == "none":
             return None
+        if self._kind == "floor":
+            from _floor import FloorSaver
+
+            return FloorSaver()
         saver: Any
         if self._kind == "sqlite":
             from langgraph.checkpoint.sqlite import SqliteSaver
@@ -160,7 +171,7 @@ def main() -> None:
             system = stack.enter_context(System(NAMES[kind]))
             if kind == "postgres":
                 system.start_postgres()
-            elif kind.startswith("hawser"):
+            elif kind in ("hawser", "hawser3", "floor"):
                 system.start_hawser(3 if kind == "hawser3" else 1)
             clients[system] = system.start_client(sys.executable, Path(__file__).resolve(), kind)
         for client in clients.values():  # The first turns import modules and start processes.
