@@ -122,7 +122,7 @@ async def count_threads(tasks, is_waiting):
 
 
 @pytest.mark.parametrize("kind", WAITS)
-def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind):
+def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, caplog):
     async def wait(db, i):
         number.set(i)
         await WAITS[kind](db, i)
@@ -140,6 +140,7 @@ def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind):
         asyncio.run(main())
         assert node.call("GET", "claims/held/0").json()["waiters"] == node.call("GET", "locks/held/0").json()["waiters"] == []
     until(lambda: waiting_sockets() == 0)
+    assert "waiting to claim the agent again" not in caplog.text
 
 
 @pytest.mark.parametrize("kind", ["effect", "backoff", "serve", "transaction"])

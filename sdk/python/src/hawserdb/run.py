@@ -437,7 +437,8 @@ class Runner(Generic[S]):
             except _Reclaim:
                 log.info("claiming agent %r again so that its effect can be resolved", self._agent.name)
             except _Moved as moved:
-                log.warning("waiting to claim the agent again: %s", moved)
+                if not self._stopped.is_set:
+                    log.warning("waiting to claim the agent again: %s", moved)
             except HawserError as error:
                 if not self._transient(error):
                     raise
