@@ -3,6 +3,8 @@
 
 """The launcher starts the threads that are not cancelled in time."""
 
+import subprocess
+import sys
 import threading
 from unittest import mock
 
@@ -41,9 +43,34 @@ def test_an_idle_launcher_starts_again(launcher):
         assert thread.start.call_count == 1
 
 
-def test_a_start_is_retried_at_the_thread_limit(launcher):
-    thread = mock.Mock(start=mock.Mock(side_effect=[RuntimeError("can't start new thread"), None]))
+def test_a_start_is_retried_at_the_thread_limit(launcher, caplog):
+    thread = mock.Mock(start=mock.Mock(side_effect=[RuntimeError("can't start new thread"), MemoryError(), None]))
     launcher.add(thread)
     launcher.elapsed.set()
     until(lambda: not launcher._is_running)
-    assert thread.start.call_count == 2
+    assert thread.start.call_count == 3
+    assert caplog.text.count("cannot start the thread") == 1
+
+
+LATE_PATCH = """
+import threading, time
+from unittest import mock
+from gevent import monkey
+from hawserdb.durable.monitor import monitored
+
+def execute():
+    execution, checked = mock.MagicMock(running=(), attempts=()), threading.Event()
+    execution.journal.claim.confirm = checked.set
+    with monitored(execution):
+        checked.wait()
+
+execute()
+while threading.active_count() > 1:
+    time.sleep(0.01)
+monkey.patch_all()
+execute()
+"""
+
+
+def test_monitors_start_after_a_late_patch_by_gevent():
+    assert subprocess.run([sys.executable, "-c", LATE_PATCH], timeout=120, check=False).returncode == 0

@@ -33,7 +33,7 @@ TTL = 3.0
 MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
 LEAST_TTL, MOST_TTL = MIN_TTL, MAX_TTL  # deprecated aliases
 LONG_POLL = 20.0
-KEEPER_LINGER = 1.0  # max seconds for which the renewal thread outlives the last hold, so that the next hold can reuse it
+KEEPER_LINGER = 1.0  # max seconds for which the renewal thread outlives a worker's last claim, so that its next claim can reuse it
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
 QUEUE_TIMEOUT = 60.0  # seconds that a blocked process stays in a queue; a hung process must not keep what it is granted
@@ -62,6 +62,7 @@ class Hold:
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
         self._on_end: list[Callable[[], None]] = []  # wake the waiters when the ownership is lost or released
+        self._is_adopted = False  # whether a worker got the claim from a queue
         self._log_loss: Callable[[str], None] | None = None  # gets the reason when a granted ownership is lost
         self.waits_for = ""
         """What the owner is waiting for, as shown in health reports."""
@@ -267,6 +268,7 @@ class Hold:
     def _adopt(self, grant: Mapping[str, Any], since: float) -> None:
         """Take over a claim that the cluster has granted under a new lease, whose TTL began at ``since`` or later."""
         self._confirmed, self.lease = since, grant["lease"]
+        self._is_adopted = True
         self._grant, self.fence, self._seen = grant, grant["fence"], grant["seen"]
         self._start_renewals(self._due)
 
@@ -337,7 +339,7 @@ class Keeper:
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
-                if not self._holds and self._wakes_at > now() + KEEPER_LINGER:
+                if not self._holds and not (hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER):
                     self._changed.notify()
 
     def _run(self, changed: threading.Condition) -> None:

@@ -5,12 +5,14 @@
 
 from __future__ import annotations
 
-import contextlib
+import logging
 import threading
+
+log = logging.getLogger("hawserdb")
 
 
 class Launcher:
-    """Starts each thread between one and two intervals after it was added. Its own thread exits when no thread is pending."""
+    """Starts each thread after one or two intervals, or later under load. Its own thread exits when no thread is pending."""
 
     def __init__(self, interval: float) -> None:
         self._interval = interval
@@ -34,6 +36,7 @@ class Launcher:
             return was_pending
 
     def _run(self) -> None:
+        has_warned = False
         while True:
             with self._lock:
                 due = self._pending.copy()
@@ -42,11 +45,18 @@ class Launcher:
                     return
             self._wait()
             for thread in due:
-                # At the process's thread limit, the thread stays pending for the next round.
-                with self._lock, contextlib.suppress(RuntimeError):
-                    if thread in self._pending:
-                        thread.start()
-                        self._pending.remove(thread)
+                try:
+                    self._start(thread)
+                except (RuntimeError, MemoryError) as error:  # the thread stays pending for the next round
+                    if not has_warned:
+                        log.warning("cannot start the thread %r, retrying; check the process's limits: %r", thread.name, error)
+                    has_warned = True
+
+    def _start(self, thread: threading.Thread) -> None:
+        with self._lock:
+            if thread in self._pending:
+                thread.start()
+                self._pending.remove(thread)
 
     def _wait(self) -> None:
         threading.Event().wait(self._interval)  # a program's tests may have replaced time.sleep

@@ -27,8 +27,8 @@ IDLE = 8  # ticks for which a shutdown waits for a workflow that runs no step
 
 
 @functools.cache
-def _launcher_of(_pid: int) -> Launcher:
-    """Return the launcher that starts a process's monitors within one tick. A forked process needs its own."""
+def _launcher_of(_pid: int, _lock_type: object) -> Launcher:
+    """Return the launcher of the monitors. A fork or gevent's patching makes an earlier launcher's lock unusable."""
     return Launcher(TICK / 2)
 
 
@@ -37,7 +37,7 @@ def monitored(execution: Execution) -> Iterator[None]:
     """Monitor an execution for the duration of a block, and then wait for the steps that still run."""
     claim, ended = execution.journal.claim, threading.Event()
     thread = threading.Thread(target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True)
-    launcher = _launcher_of(os.getpid())
+    launcher = _launcher_of(os.getpid(), threading.Lock)
     launcher.add(thread)
     try:
         yield
