@@ -5,6 +5,7 @@
 
 import asyncio
 import uuid
+from unittest import mock
 
 import pytest
 from langchain_core.messages import AIMessage
@@ -101,10 +102,14 @@ def test_an_early_write_is_saved_without_its_checkpoint(saver, monkeypatch, is_c
     assert saver.get_tuple(THREAD).pending_writes == [("task 000", "n", 0)]
 
 
-def test_a_turn_does_not_search_the_earlier_messages_for_changes(saver, monkeypatch):
+@pytest.mark.parametrize(("is_local", "messages", "sends_deltas"), [(False, 50, True), (True, 50, False), (True, 100, True)])
+def test_a_turn_does_not_search_the_earlier_messages_for_changes(saver, monkeypatch, is_local, messages, sends_deltas):
+    monkeypatch.setattr(saver.hawser._transport, "is_local", is_local)
     graph, searched, search = chat(saver), [], _delta._search
-    graph.invoke({"messages": [f"rule {number} " * 100 for number in range(50)]}, THREAD)
+    graph.invoke({"messages": [f"rule {number} " * 100 for number in range(messages)]}, THREAD)
+    monkeypatch.setattr(_delta, "encode", mock.Mock(wraps=_delta.encode))
     monkeypatch.setattr(_delta, "_search", lambda base, new: searched.append(len(new)) or search(base, new))
     graph.invoke({"messages": ["question"]}, THREAD)
     newest = versions(saver)[0]
     assert max(newest.stored_size, *searched, 0) < newest.size / 5
+    assert _delta.encode.called == sends_deltas
