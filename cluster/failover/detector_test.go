@@ -155,7 +155,7 @@ func TestDetector_Faults(t *testing.T) {
 			w.do(func() { w.resets = 2 })
 			w.kill()
 		}, 0, 10 * time.Millisecond},
-		"killed, one sees it a moment later": {func(w *world) {
+		"killed, another voter notices 3 ms later": {func(w *world) {
 			w.agrees = false
 			w.kill()
 			time.AfterFunc(3*time.Millisecond, func() { w.do(func() { w.agrees = true }) })

@@ -123,8 +123,8 @@ func (l *lastError) get(addr string) error {
 }
 
 // streamWindow and connWindow are a client's flow control windows for a stream and for a connection.
-// They are fixed, because gRPC's dynamic sizing follows nearly every response with a ping. That doubles
-// the messages of reads, forwarded calls and idle polls.
+// They are fixed, because gRPC's dynamic sizing follows nearly every response with a ping. The pings
+// double the number of messages for reads, forwarded calls and idle polls.
 const (
 	streamWindow = 4 << 20
 	connWindow   = 16 << 20

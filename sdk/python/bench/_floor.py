@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""A checkpointer that shows the least CPU time of a LangGraph turn with a node. It is only for benchmarks."""
+"""A checkpointer that shows a lower bound for the CPU time of a LangGraph turn with a node. It is only for benchmarks."""
 
 from __future__ import annotations
 

@@ -5,5 +5,5 @@
 
 package servercmd
 
-// raiseTimerSlack does nothing, because only Linux has that setting.
+// raiseTimerSlack does nothing, because only Linux has timer slack.
 func raiseTimerSlack() {}

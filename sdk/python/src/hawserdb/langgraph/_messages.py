@@ -177,7 +177,7 @@ def _fingerprint(items: Sequence[Any]) -> bytes | None:
 def _build(fingerprints: Iterable[bytes]) -> list[Any]:
     """Return new messages from fingerprints, without validation.
 
-    All loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so a long list causes few
+    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so they cause few
     collections. Many collections would move the messages to the oldest generation, whose collections scan the whole heap.
     """
     parts = [*chain.from_iterable(map(ormsgpack.unpackb, fingerprints))]
