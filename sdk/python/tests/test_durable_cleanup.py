@@ -127,3 +127,21 @@ def test_a_changed_program_does_not_skip_the_cleanup_silently(db, monkeypatch):
 def test_on_cancel_is_refused_inside_of_a_step(db):
     with pytest.raises(Invalid, match="call it in the workflow itself"):
         durable.workflow(lambda run: run.step("outer", run.on_cancel, "undo", print)).run("a")
+
+
+def test_cancel_is_queued_when_it_first_asks_for_a_handover(db, monkeypatch):
+    """Otherwise the node refuses the handover, and the run continues until the next request."""
+    monkeypatch.setattr("hawserdb.durable.control.TTL", 60)
+    durable.workflow(lambda run: None).start("a")
+    call, waiters = db.call, []
+
+    def observe(method, path, **options):
+        if path.startswith("handover/"):
+            waiters.append(len(call("GET", "claims/runs/a").json()["waiters"]))
+            own.hold.release()
+        return call(method, path, **options)
+
+    with db.agent("runs/a").claim(ttl=60) as own:
+        monkeypatch.setattr(db, "call", observe)
+        durable.cancel("a", hawser=db)
+    assert (waiters, durable.status("a").state) == ([1], "cancelled")

@@ -18,7 +18,7 @@ from ..client import Hawser, client_of
 from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 from ..hold import TTL, Hold, now
 from . import inspection
-from .claim import log
+from .claim import MIN_PAUSE, log
 from .journal import (
     CANCELLED,
     CANCELLING,
@@ -321,7 +321,7 @@ def _claimed(agent: Agent) -> Iterator[Owned]:
     hold = Hold(agent._db, "claims", agent.name, TTL, {"priority": ABOVE_OWNERS})
     hold._instance = f"cancel-{secrets.token_hex(8)}"  # the owner may be this process
     try:
-        seconds = 0.0
+        seconds = MIN_PAUSE  # a handover needs a queued recipient, and only a call that waits joins the queue
         while not hold.fence:
             try:
                 hold._wait(now() + seconds)
