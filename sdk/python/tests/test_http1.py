@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 
+from hawserdb import Invalid
 from hawserdb._http import _target
 from hawserdb._http1 import MAX_HEAD, Response, request_head
 
@@ -140,3 +141,17 @@ def test_escapes_targets_as_urllib_does():
     for _ in range(1000):
         path, query = text(), {text(): rng.choice([text(), -1, 0.5, True, None, [], [text(), 1], b"\xff"]) for _ in range(3)}
         assert _target(path, query) == f"/v1/{quote(path)}?{urlencode(query, doseq=True)}"
+
+
+@pytest.mark.parametrize("text", ["\xe9", "\u65e5\u672c", "{0} }"])
+def test_a_node_receives_any_text_in_a_header(agent, monkeypatch, text):
+    monkeypatch.setenv("HAWSER_INSTANCE", text)
+    version = agent.save(1, schema=text)
+    assert (version.schema, version.instance, agent.load()) == (text, text, 1)
+
+
+@pytest.mark.parametrize("text", ["a\0", "a\n", "\x7f", "\ud800"])
+def test_an_invalid_value_is_rejected_without_revealing_the_token(text):
+    with pytest.raises(Invalid, match="'Hawser-Schema'") as error:
+        request_head("PUT", "/", "host", {"Authorization": "secret", "Hawser-Schema": text}, 0)
+    assert "secret" not in repr(error.value)

@@ -11,12 +11,15 @@ from collections.abc import Callable, Mapping
 from http.client import BadStatusLine, HTTPException, HTTPMessage, IncompleteRead, RemoteDisconnected
 from typing import Any
 
+from .errors import Invalid
+
 MAX_HEAD = 256 << 10  # bytes of all heads of a response, including interim responses and trailers
 MAX_HEADERS = 256
 MAX_CACHED_LINE = 128  # characters of the longest header line whose parsed form is cached
 MAX_CHUNK_LINE = 4096  # bytes of a chunk's size and extensions
 
 _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
+_FORBIDDEN = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udc7f\udd00-\udfff]")  # the other surrogates represent raw bytes
 _STATUS = re.compile(r"HTTP/1\.([0-9]) +([1-9][0-9][0-9])(?: |\r?$)")
 _HEAD_END = re.compile(rb"\n\r?\n")
 _LENGTH = re.compile(r"[0-9]{1,18}")
@@ -26,18 +29,18 @@ _FRAMING = frozenset(("content-length", "transfer-encoding", "connection"))
 
 def request_head(method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None) -> bytes:
     """Return the head of a request whose body has ``length`` bytes. Raise ValueError if a field would break the framing."""
-    template, breaks = _request_template(method, tuple(headers), length is not None)
-    values = [value.decode("latin-1") if isinstance(value, bytes) else value for value in headers.values()]
-    head = template.format(target, host, length or 0, *values)
-    if head.count("\n") != breaks or head.count("\r") != breaks:
-        name = next((name for name, value in zip(headers, values, strict=True) if {"\r", "\n"} & {*f"{value}"}), "Host")
-        raise ValueError(f"the header {name!r} has an invalid value, which contains a line break")
-    return head.encode("latin-1")
+    template = _request_template(method, tuple(headers), length is not None)
+    values = [value.decode(errors="surrogateescape") if isinstance(value, bytes) else f"{value}" for value in headers.values()]
+    if not "".join(values).isprintable():
+        for name, value in zip(headers, values, strict=True):
+            if _FORBIDDEN.search(value):
+                raise Invalid(f"the header {name!r} has an invalid value; remove control characters and lone surrogates")
+    return template.format(target, host, length or 0, *values).encode(errors="surrogateescape")
 
 
 @functools.lru_cache(256)  # a program sends few combinations of headers
-def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> tuple[str, int]:
-    """Return a format string that takes the target, host, body length and header values, and the number of its lines."""
+def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> str:
+    """Return a format string that takes the target, host, body length and header values."""
     if not _TOKEN.fullmatch(method):
         raise ValueError(f"invalid HTTP method {method!r}")
     defaults = {"host": "Host: {1}", "accept-encoding": "Accept-Encoding: identity"}
@@ -48,7 +51,7 @@ def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> tu
             raise ValueError(f"the header {name!r} has an invalid name")
         defaults.pop(name.lower(), None)
     lines = [method + " {0} HTTP/1.1", *defaults.values(), *(f"{name}: {{{index}}}" for index, name in enumerate(names, 3)), ""]
-    return "\r\n".join(lines) + "\r\n", len(lines)
+    return "\r\n".join(lines) + "\r\n"
 
 
 class Response:
