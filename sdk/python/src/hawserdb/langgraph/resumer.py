@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from langchain_core.runnables import RunnableConfig
 
-from .._queue import Claimer, Grant, Topic, postpone
+from .._queue import Claimer, Grant, Topic, checked_grace, postpone
 from .._scrub import scrub
 from ..aio import _wait
 from ..calls import in_thread
@@ -73,10 +73,11 @@ class Resumer:
         Args:
             grace: The seconds to wait. Other processes then take over the remaining runs, which fail at their next save.
         """
+        grace = checked_grace(grace)
         self._stop_claiming()
         try:
             with self._changed:
-                self._changed.wait_for(lambda: not self._running, min(grace, threading.TIMEOUT_MAX))
+                self._changed.wait_for(lambda: not self._running, grace)
         finally:
             self._release_all()
         concurrent.futures.wait([self._claiming], GRACE)
