@@ -18,7 +18,7 @@ func decodeFor(t *testing.T, r route, query, body string) error {
 	takes := parametersOf(r.in)
 	takes.list = slices.DeleteFunc(takes.list, func(x parameter) bool { return x.in == "path" })
 	for i := range takes.list {
-		takes.list[i].field.Tag = "" // remove the tag, so that no parameter is required
+		takes.list[i].isRequired = false
 	}
 	held, _ := newStateLimiter(1, maxStateBytes).begin("")
 	req := httptest.NewRequestWithContext(t.Context(), r.method, "/?"+query, strings.NewReader(body))
