@@ -136,7 +136,7 @@ export class Transport {
       throw invalid(`${JSON.stringify(path)}: a name must not contain the segment "." or ".."`);
     }
     const target = `/v1/${segments.map(encodeURIComponent).join("/")}${search(call.query ?? {})}`;
-    const headers: Record<string, string> = { ...this.#credentials.headers(), ...call.headers };
+    const headers = { ...this.#credentials.headers(), ...encodeHeaders(call.headers) };
     const extra = (call.wait ?? 0) + (2 * (call.body?.length ?? 0)) / bytesPerMs;
     const timeout = call.timeout ?? this.#timeout;
     let end = performance.now() + timeout + extra;
@@ -533,4 +533,17 @@ function codeOf(error: unknown): string {
 function reasonOf(cause: unknown): string {
   const error = cause as Error & { cause?: Error & { code?: string } };
   return error.cause?.message || error.cause?.code || error.message;
+}
+
+/** Returns headers with their values in UTF-8, which nodes expect. HTTP libraries send each character as one byte. */
+function encodeHeaders(headers: Record<string, string> = {}): Record<string, string> {
+  const encoded = { ...headers };
+  for (const [name, value] of Object.entries(headers)) {
+    if (!/[^\t -~]/.test(value)) continue;
+    if (/[^\t -~\u0080-\ud7ff\ue000-\u{10ffff}]/u.test(value)) {
+      throw invalid(`the header ${name} has an invalid value; remove control characters and lone surrogates`);
+    }
+    encoded[name] = Array.from(new TextEncoder().encode(value), (byte) => String.fromCharCode(byte)).join("");
+  }
+  return encoded;
 }

@@ -158,3 +158,9 @@ test("an effect happens once", async () => {
   const at = () => agent.effect<unknown>("ask the time", () => new Date(0));
   assert.deepEqual([await at(), await at()], Array(2).fill("1970-01-01T00:00:00.000Z")); // JSON stores a Date as a string
 });
+
+test("a schema may contain any printable text", async () => {
+  const agent = hawser.agent("schemas");
+  for (const schema of ["é", "日本", "🙂"]) assert.equal((await agent.save(1, { schema })).schema, schema);
+  for (const schema of ["a\0", "a\nb", "\ud800"]) await assert.rejects(agent.save(1, { schema }), { code: "invalid" });
+});
