@@ -104,8 +104,9 @@ function overHttp(): typeof byHttp {
         });
       });
       request.on("error", reject);
-      if (!body || body.length <= piece) return void request.end(body);
+      // With a string body, Node.js would encode the headers as UTF-8 a second time.
       const all = typeof body === "string" ? new TextEncoder().encode(body) : body;
+      if (!all || all.length <= piece) return void request.end(all);
       const write = (from: number): void => {
         const next = all.subarray(from, from + piece);
         if (from + piece >= all.length) return void request.end(next);

@@ -164,3 +164,8 @@ test("a schema may contain any printable text", async () => {
   for (const schema of ["é", "日本", "🙂"]) assert.equal((await agent.save(1, { schema })).schema, schema);
   for (const schema of ["a\0", "a\nb", "\ud800"]) await assert.rejects(agent.save(1, { schema }), { code: "invalid" });
 });
+
+test("a header keeps its text in a request with a string body", async () => {
+  const answer = await hawser.call("PUT", "state/string-body", { headers: { "Hawser-Schema": "é" }, body: "1" });
+  assert.equal(JSON.parse(new TextDecoder().decode(answer.body)).schema, "é");
+});
