@@ -162,6 +162,7 @@ def test_an_unchanged_list_is_handled_in_groups(monkeypatch):
         monkeypatch.setattr(_messages, name, mock.Mock(wraps=getattr(_messages, name)))
     assert load(serde, dump(serde, items)) == items
     assert (_messages._fingerprint.call_count, _messages._build.call_count) == (4, 1)
+    assert len(_messages._build.call_args.args[0]) == 4
 
 
 @pytest.mark.parametrize("count", [1, 20])
