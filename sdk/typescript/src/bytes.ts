@@ -19,11 +19,16 @@ export function random(bytes: number): string {
   return hex(crypto.getRandomValues(new Uint8Array(bytes)));
 }
 
-/** Returns bytes as base64. */
-export function base64(bytes: Uint8Array): string {
+/** Returns a string with one character for each byte. */
+export function latin1(bytes: Uint8Array): string {
   let text = "";
   for (let i = 0; i < bytes.length; i += 8192) text += String.fromCharCode(...bytes.subarray(i, i + 8192));
-  return btoa(text);
+  return text;
+}
+
+/** Returns bytes as base64. */
+export function base64(bytes: Uint8Array): string {
+  return btoa(latin1(bytes));
 }
 
 /** Decodes base64. */

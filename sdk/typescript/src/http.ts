@@ -3,7 +3,7 @@
 
 // The HTTP transport, with retries and failover between nodes.
 
-import { type Bytes, random } from "./bytes.js";
+import { type Bytes, latin1, random } from "./bytes.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
 import { Folder, type FolderSettings } from "./folder.js";
@@ -543,7 +543,7 @@ function encodeHeaders(headers: Record<string, string> = {}): Record<string, str
     if (/[^\t -~\u0080-\ud7ff\ue000-\u{10ffff}]/u.test(value)) {
       throw invalid(`the header ${name} has an invalid value; remove control characters and lone surrogates`);
     }
-    encoded[name] = Array.from(new TextEncoder().encode(value), (byte) => String.fromCharCode(byte)).join("");
+    encoded[name] = latin1(new TextEncoder().encode(value));
   }
   return encoded;
 }
