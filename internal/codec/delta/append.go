@@ -18,7 +18,7 @@ func EncodeAppend(baseSize, keep int64, tail []byte) []byte {
 	w.finish()
 	h := header{Info: Info{BaseSize: baseSize, Size: keep + int64(len(tail))}, literals: int64(len(tail)), crc: checksum(tail), ops: w.ops}
 	if len(tail) < minPackedTail {
-		return append(h.appendHead(make([]byte, 0, maxHeader+len(h.ops)+len(tail)), formatRaw), tail...)
+		return h.appendPlain(make([]byte, 0, maxHeader+len(h.ops)+len(tail)), tail)
 	}
 	return h.appendPacked(make([]byte, 0, maxHeader+len(h.ops)+len(tail)/2), tail)
 }
