@@ -112,10 +112,6 @@ func (e *endpoint) penalize(now time.Time) {
 const (
 	// maxMessage is far larger than any message that a node sends, because states arrive in parts.
 	maxMessage = 16 << 20
-	// streamWindow and connWindow are the flow control windows of a stream and of a connection.
-	// They are fixed because gRPC's dynamic sizing pings the node after nearly every response.
-	streamWindow = 4 << 20
-	connWindow   = 16 << 20
 
 	reconnectBase  = 50 * time.Millisecond
 	reconnectMax   = time.Second
@@ -137,8 +133,8 @@ func dialer(cfg Config) dialFunc {
 		grpc.WithDisableRetry(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxMessage), grpc.MaxCallRecvMsgSize(maxMessage)),
-		grpc.WithStaticStreamWindowSize(streamWindow),
-		grpc.WithStaticConnWindowSize(connWindow),
+		grpc.WithStaticStreamWindowSize(wire.ClientStreamWindow),
+		grpc.WithStaticConnWindowSize(wire.ClientConnWindow),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: unackedTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: reconnectBase, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectMax},

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/rpc/yield"
 )
 
@@ -122,14 +123,6 @@ func (l *lastError) get(addr string) error {
 	return l.err
 }
 
-// streamWindow and connWindow are a client's flow control windows for a stream and for a connection.
-// They are fixed, because gRPC's dynamic sizing follows nearly every response with a ping. The pings
-// double the number of messages for reads, forwarded calls and idle polls.
-const (
-	streamWindow = 4 << 20
-	connWindow   = 16 << 20
-)
-
 // newClient returns a lazily connecting client that uses the authenticated connections from dial.
 func newClient(dial func(context.Context) (net.Conn, error), more ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///peer", append(more,
@@ -138,8 +131,8 @@ func newClient(dial func(context.Context) (net.Conn, error), more ...grpc.DialOp
 		grpc.WithTransportCredentials(passThrough{}),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithIdleTimeout(0),
-		grpc.WithStaticStreamWindowSize(streamWindow),
-		grpc.WithStaticConnWindowSize(connWindow),
+		grpc.WithStaticStreamWindowSize(wire.ClientStreamWindow),
+		grpc.WithStaticConnWindowSize(wire.ClientConnWindow),
 		yield.OnRetry(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
