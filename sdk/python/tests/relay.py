@@ -11,7 +11,7 @@ import http.server
 import socket
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -41,6 +41,7 @@ class Relay:
         self.faults: list[Any] = []
         self.requests: list[dict[str, str]] = []
         self.delay = 0.0  # seconds for each request
+        self.on_request: Callable[[], object] = lambda: None  # called before each request is forwarded
         self.lost = 0  # the number of dropped responses
         relay, target = self, urlsplit(node).netloc
 
@@ -50,6 +51,7 @@ class Relay:
             def handle_any(self) -> None:
                 body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 relay.requests.append({"Path": self.path, **dict(self.headers.items())})
+                relay.on_request()
                 time.sleep(relay.delay)
                 if relay.faults[:1] != ["lose"] and self.is_abandoned():
                     self.close_connection = True

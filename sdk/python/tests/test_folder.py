@@ -105,7 +105,9 @@ def test_sends_nothing_to_the_program_that_took_the_old_port(folder):
     old = kill_node(folder)
     with socket.create_server(("127.0.0.1", int(old["url"].split(":")[2]))) as other:
         assert db.agent("a").load() == 1
-        assert select.select([other], [], [], 0)[0] == []
+        other.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            other.accept()
 
 
 def test_the_renewer_restarts_the_node_while_the_interpreter_is_blocked(folder):

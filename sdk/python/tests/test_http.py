@@ -9,6 +9,7 @@ import json
 import socket
 import socketserver
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from relay import Relay, impatient
@@ -174,3 +175,22 @@ def test_a_call_during_garbage_collection_leaves_no_connection(hawser):
     del client
     gc.collect()
     assert not endpoint._idle
+
+
+def test_a_call_that_outlasts_close_leaves_no_connection(hawser):
+    with Relay(hawser.url) as relay, Hawser(relay.url, timeout=120) as client:
+        [endpoint] = client._transport._endpoints
+        relay.on_request = client.close
+        client.call("GET", "agents")
+        assert not endpoint._idle
+        relay.on_request = lambda: None
+        client.call("GET", "agents")
+        assert len(endpoint._idle) == 1
+
+
+def test_a_burst_of_calls_leaves_a_limited_number_of_connections(hawser, monkeypatch):
+    monkeypatch.setattr("hawserdb._endpoint.MAX_IDLE", 2)
+    with Relay(hawser.url) as relay, Hawser(relay.url, timeout=120) as client, ThreadPoolExecutor(5) as pool:
+        relay.on_request = threading.Barrier(5, timeout=120).wait
+        list(pool.map(lambda _: client.call("GET", "agents"), range(5)))
+        assert len(client._transport._endpoints[0]._idle) <= 2

@@ -8,7 +8,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import dataclasses
+import functools
 import json
+import socket
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -273,3 +275,32 @@ def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with wallet(hawser, agent.name, prepare=lambda *_: True), pytest.raises(Aborted, match="TypeError"):
         hawser.transact({agent.name: 1}, timeout=LONG)
     assert credits_of(hawser, agent.name) == [100]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatch, caplog, is_async):
+    """The poll goes to a server that never responds, so only the client can end it."""
+    request, polls = Hawser._request, []
+
+    def redirect(db, method, path, **options):
+        return request(silent if path.startswith("votes/") else db, method, path, **options)
+
+    def step(_):
+        polls.append(server.accept()[0])
+        polls[0].settimeout(LONG)
+        assert polls[0].recv(1 << 16).startswith(b"GET /v1/votes/")
+        return Done
+
+    async def main():
+        async with AsyncHawser(hawser.url) as db:
+            await db.run(agent.name, functools.partial(asyncio.to_thread, step), start=0, prepare=pay, ttl=LONG)
+
+    monkeypatch.setattr(Hawser, "_request", redirect)
+    with socket.create_server(("127.0.0.1", 0)) as server, Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=600) as silent:
+        if is_async:
+            asyncio.run(main())
+        else:
+            hawser.run(agent.name, step, start=0, prepare=pay, ttl=LONG)
+        with polls[0] as poll:
+            assert poll.recv(1) == b""
+    assert f"{agent.name!r} will retry voting" not in caplog.text

@@ -19,6 +19,7 @@ from .errors import Invalid
 
 DEFAULT_URL = "http://127.0.0.1:7480"
 IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
+MAX_IDLE = 128  # idle connections to one node, so that a burst of calls does not keep the process at its open-file limit
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
 
 
@@ -41,6 +42,8 @@ class Endpoint:
         name = f"[{name.partition('%')[0]}]" if ":" in name else name
         self.authority = name if self._port == (443 if self._tls else 80) else f"{name}:{self._port}"
         """The value of the Host header."""
+        self.generation = 0
+        """Increases with each call of :meth:`close`."""
         self._is_retired = False
         self._reset()
 
@@ -51,7 +54,7 @@ class Endpoint:
     def acquire(self, timeout: float) -> socket.socket:
         """Return a connection for exclusive use, or open one within ``timeout``. A forked process opens its own connections."""
         if self._pid != os.getpid():
-            self.close()
+            self._close_idle()
             self._reset()
         while self._idle:
             try:
@@ -77,20 +80,27 @@ class Endpoint:
             raise
         return sock
 
-    def release(self, sock: socket.socket) -> None:
-        """Return a connection to the pool, and close the oldest connection if it has expired."""
+    def release(self, sock: socket.socket, generation: int) -> None:
+        """Return a connection that was acquired in ``generation``. Close the oldest one if it has expired or the pool is full."""
+        if generation != self.generation:
+            sock.close()
+            return
         at = time.monotonic()
         self._idle.append((at, sock))
         try:
-            if at - self._idle[0][0] >= IDLE_TIMEOUT:
+            if len(self._idle) > MAX_IDLE or at - self._idle[0][0] >= IDLE_TIMEOUT:
                 self._idle.popleft()[1].close()
         except IndexError:  # other threads have emptied the pool
             pass
-        if self._is_retired:
-            self.close()
+        if self._is_retired or generation != self.generation:  # another thread may have called close since the check above
+            self._close_idle()
 
     def close(self) -> None:
-        """Close the idle connections."""
+        """Close the idle connections. The connections in use are closed when they are released."""
+        self.generation += 1
+        self._close_idle()
+
+    def _close_idle(self) -> None:
         with contextlib.suppress(IndexError):
             while True:
                 self._idle.pop()[1].close()

@@ -60,7 +60,7 @@ class Answer:
 
 
 class Interrupt:
-    """Lets another thread end a waiting call early. The call still returns a response that the node had already sent."""
+    """Lets another thread end a waiting call early."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock, self._lock = clock, threading.Lock()
@@ -70,13 +70,18 @@ class Interrupt:
         """When the last attempt of the call began."""
 
     def fire(self) -> None:
-        """End the call, or prevent it."""
+        """End or prevent the call. The call still returns a response that the node had already sent."""
         if not self.fired.is_set():
             self.fired.set()
             if self._shut_down(socket.SHUT_WR):  # the node cancels a request when its sender hangs up
                 timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
                 timer.daemon = True
                 timer.start()
+
+    def abort(self) -> None:
+        """End or prevent the call, without waiting for a response that the node may have sent."""
+        self.fired.set()
+        self._shut_down(socket.SHUT_RDWR)
 
     @contextlib.contextmanager
     def attempt(self, connection: socket.socket) -> Iterator[None]:
@@ -334,6 +339,7 @@ class _Exchange:
         self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf, interrupt: Interrupt | None = None
     ) -> None:
         self._endpoint, self._limit, self._stream, self._end, self._interrupt = endpoint, limit, stream, end, interrupt
+        self._generation = endpoint.generation
         self._transfer: Transfer | None = None
         self.sent = False
         self.cluster: str | None = None  # the cluster that the response names
@@ -381,7 +387,7 @@ class _Exchange:
             if self._transfer:
                 self.duration, self._transfer = self._transfer.duration, None  # ends a reference cycle
         if is_sent and response.keeps_alive and not (self._interrupt and self._interrupt.fired.is_set()):
-            self._endpoint.release(sock)
+            self._endpoint.release(sock, self._generation)
         else:
             sock.close()
         return Answer(response.status, response.headers, response.take())

@@ -17,6 +17,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from . import _state
+from ._http import Interrupt
 from ._scheduler import blocking
 from ._schema import StateSchema
 from ._scrub import scrub
@@ -120,7 +121,8 @@ class Voter:
         self._is_operand = False  # the step may add the wait's result to a value that it read before the wait
         self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
         self._changed = Notifier()
-        own.hold._on_end.append(self._changed.notify)
+        self._interrupt = Interrupt(time.monotonic)
+        own.hold._on_end += [self._changed.notify, self._interrupt.abort]
         self._lock = threading.Lock()  # guards the fields below
         self._is_open = False
         self._is_wanted = False  # a transaction holds the states, or is waiting for them
@@ -222,7 +224,14 @@ class Voter:
         """Return the agent's pending transaction requests, and acknowledge the decisions that an earlier owner left open."""
         own = self._own
         own.check()
-        duties = (await own._db._request("GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait)).json()
+        try:
+            answer = await own._db._request(
+                "GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait, interrupt=self._interrupt
+            )
+        except HawserError:
+            own.check()  # the end of the claim interrupts the request
+            raise
+        duties = answer.json()
         for txn in duties["decided"]:
             query = {"txn": txn["txn"], "committed": json.dumps(txn["state"] == "COMMITTED")}
             with contextlib.suppress(NotFound):
