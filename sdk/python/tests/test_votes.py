@@ -22,6 +22,7 @@ from wait import until
 
 from hawserdb import Aborted, Agent, AsyncHawser, AsyncTurn, Done, Hawser, Invalid, NotFound, Turn, TxnRequest, VoteNo, testing
 from hawserdb.transient import is_transient
+from hawserdb.votes import Voter
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
 
@@ -280,15 +281,21 @@ def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
 @pytest.mark.parametrize("is_async", [False, True])
 def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatch, caplog, is_async):
     """The poll goes to a server that never responds, so only the client can end it."""
-    request, polls = Hawser._request, []
+    request, vote, polls, has_ended = Hawser._request, Voter.run, [], threading.Event()
+
+    async def observe(voter):
+        await vote(voter)
+        has_ended.set()
 
     def redirect(db, method, path, **options):
         return request(silent if path.startswith("votes/") else db, method, path, **options)
 
     def step(_):
-        polls.append(server.accept()[0])
-        polls[0].settimeout(LONG)
-        assert polls[0].recv(1 << 16).startswith(b"GET /v1/votes/")
+        with contextlib.suppress(TimeoutError):  # the runner would retry the step
+            server.settimeout(LONG)
+            polls.append(server.accept()[0])
+            polls[0].settimeout(LONG)
+            polls[0].recv(1 << 16)
         return Done
 
     async def main():
@@ -296,6 +303,7 @@ def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatc
             await db.run(agent.name, functools.partial(asyncio.to_thread, step), start=0, prepare=pay, ttl=LONG)
 
     monkeypatch.setattr(Hawser, "_request", redirect)
+    monkeypatch.setattr(Voter, "run", observe)
     with socket.create_server(("127.0.0.1", 0)) as server, Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=600) as silent:
         if is_async:
             asyncio.run(main())
@@ -303,4 +311,5 @@ def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatc
             hawser.run(agent.name, step, start=0, prepare=pay, ttl=LONG)
         with polls[0] as poll:
             assert poll.recv(1) == b""
+    assert has_ended.wait(LONG)
     assert f"{agent.name!r} will retry voting" not in caplog.text

@@ -81,7 +81,10 @@ class Endpoint:
         return sock
 
     def release(self, sock: socket.socket, generation: int) -> None:
-        """Return a connection that was acquired in ``generation``. Close the oldest one if it has expired or the pool is full."""
+        """Put a connection into the pool, or close it if it was acquired in an earlier ``generation``.
+
+        Also close the oldest connection if it has expired or the pool is full.
+        """
         if generation != self.generation:
             sock.close()
             return
