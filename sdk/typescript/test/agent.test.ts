@@ -169,3 +169,11 @@ test("a header keeps its text in a request with a string body", async () => {
   const answer = await hawser.call("PUT", "state/string-body", { headers: { "Hawser-Schema": "é" }, body: "1" });
   assert.equal(JSON.parse(new TextDecoder().decode(answer.body)).schema, "é");
 });
+
+test("a header that the caller has encoded is not encoded again", async () => {
+  const agent = hawser.agent("encoded");
+  for (const text of ["é", "日本"]) {
+    const schema = Buffer.from(text).toString("latin1");
+    assert.equal((await agent.save(1, { schema })).schema, text);
+  }
+});
