@@ -110,7 +110,7 @@ var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase
 var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail.", "auth.", "access.")
 
 // releasedLevels has the MaxLevel of each release.
-var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3}
+var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3, "3e359e39": table.Level4}
 
 // Claim: a member that runs an earlier release never receives a command or field that it does not
 // support. Method: each command and field that the release's recorded list lacks must, when set
