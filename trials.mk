@@ -5,8 +5,8 @@
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
-# The commit of the release from which `make operator` upgrades: 0.2.0.
-RELEASED ?= 8fa9f673
+# The commit of the release from which `make operator` upgrades: 0.3.0.
+RELEASED ?= 3e359e39
 
 .PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
 .PHONY: bench bench-peers bench-python frameworks-newest neighbours growth increments large-store clusters queues streams cluster-costs console-large

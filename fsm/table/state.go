@@ -37,6 +37,9 @@ type State struct {
 	// Served counts the agent name prefixes that are registered as queues with queue.Serve. It is
 	// stored from [Level4] on.
 	Served uint64
+	// Restored is the cluster time at which a full restore ended, or 0 if there was none. It is stored
+	// from [Level5] on.
+	Restored int64
 }
 
 // Fields implements [Record]. The format and level come first in every format, so that an old
@@ -52,16 +55,29 @@ func (s *State) Fields(f *Fields) {
 	f.String(&s.LeaderNode)
 	if s.Level >= Level2 {
 		f.Raw(s.Continues[:])
-		if f.More(s.Limits != 0 || s.Served != 0) {
-			f.Uint(&s.Limits, &s.Counts)
-			if f.More(s.Served != 0) {
-				f.Uint(&s.Served)
-				f.Check(s.Served != 0)
-			}
-			f.Check(s.Limits != 0 || s.Served != 0)
-		}
+		s.optionalFields(f)
 	}
 	f.Check(s.Level > 0)
+}
+
+// optionalFields codes the fields after Continues. Fields that are zero are omitted from the end, so
+// a state that does not use them has the same bytes as in earlier releases.
+func (s *State) optionalFields(f *Fields) {
+	hasLevel5 := func() bool { return s.Restored != 0 }
+	hasLevel4 := func() bool { return s.Served != 0 || hasLevel5() }
+	if !f.More(s.Limits != 0 || hasLevel4()) {
+		return
+	}
+	f.Uint(&s.Limits, &s.Counts)
+	if f.More(hasLevel4()) {
+		f.Uint(&s.Served)
+		if f.More(hasLevel5()) {
+			f.Int(&s.Restored)
+			f.Check(hasLevel5())
+		}
+		f.Check(hasLevel4())
+	}
+	f.Check(s.Limits != 0 || hasLevel4())
 }
 
 // Feature levels. A machine starts at level 1, and the leader raises the level once every member's
@@ -73,6 +89,8 @@ const (
 	Level2 uint32 = 2
 	// Level3 is the level of release 0.2.0.
 	Level3 uint32 = 3
-	// Level4 is the level of everything added since 0.2.0.
+	// Level4 is the level of release 0.3.0.
 	Level4 uint32 = 4
+	// Level5 is the level of everything added since 0.3.0.
+	Level5 uint32 = 5
 )
