@@ -5,7 +5,6 @@ package snapshot
 
 import (
 	"errors"
-	"io"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -100,7 +99,7 @@ func (a *Archive) Access() (found Access, err error) {
 	s := a.scan(frameCluster, a.begin, a.trailer.agents)
 	for isAccess := a.header.Access; isAccess; {
 		item, _, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			break
 		}
 		if err == nil {
@@ -109,6 +108,11 @@ func (a *Archive) Access() (found Access, err error) {
 		if err != nil {
 			return Access{}, err
 		}
+	}
+	read := a.summary
+	read.Tokens, read.Rules = uint64(len(found.Tokens)), uint64(len(found.Rules))
+	if err := a.checkCounts(read); err != nil {
+		return Access{}, err
 	}
 	return found, nil
 }

@@ -4,12 +4,14 @@
 package snapshot
 
 import (
+	"errors"
 	"io"
 	"iter"
 	"sort"
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // Archive is an archive that is open for reading. It is safe for concurrent
@@ -27,16 +29,23 @@ type Archive struct {
 // Open opens an archive of size bytes. It reads only the header, the trailer, the summary and the
 // table's index. Errors match hawser.ErrCorrupt, match hawser.ErrUnimplemented for a newer format,
 // or come from r.
+//
+// Only the archive's own structure ends a read. If r fails, or reports io.EOF before size, the
+// methods of the archive return an error that matches neither io.EOF, io.ErrUnexpectedEOF nor
+// hawser.ErrCorrupt. Damage that r detects itself must match hawser.ErrCorrupt.
 func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	a := &Archive{r: r}
 	if size > maxOffset {
 		return nil, corruptAt(0, "the file has %d bytes, the limit is %d", size, int64(maxOffset))
 	}
 	var err error
-	if a.header, a.begin, err = readHeader(r, size); err != nil {
-		return nil, err
+	if a.header, a.begin, err = readHeader(r, size); err == nil {
+		a.trailer, err = readTrailer(r, a.begin, size)
 	}
-	if a.trailer, err = readTrailer(r, a.begin, size); err != nil {
+	if errors.Is(err, iofault.ErrShort) && endsBefore(r, size) {
+		err = corruptAt(size, "the file is shorter than its stated size")
+	}
+	if err != nil {
 		return nil, err
 	}
 	if a.trailer.format != a.header.format() {
@@ -65,6 +74,12 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	return a, nil
 }
 
+// endsBefore reports whether r has fewer than size bytes.
+func endsBefore(r io.ReaderAt, size int64) bool {
+	n, err := r.ReadAt(make([]byte, 1), size-1)
+	return n == 0 && iofault.IsEnd(err)
+}
+
 // Header returns the archive's header.
 func (a *Archive) Header() Header { return a.header }
 
@@ -82,13 +97,25 @@ func (a *Archive) Size() int64 { return a.trailer.size }
 // The prefix matches whole name segments: "crew" matches crew and crew/a but not crewman, "crew/"
 // matches only crew/a, and an empty prefix matches all. An empty namespace selects all namespaces,
 // and the prefix is then ignored. Only the table blocks in range are read. The sequence ends after
-// its first error.
+// its first error. After all namespaces, Agents compares the totals with the summary.
 func (a *Archive) Agents(namespace, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
+		read := a.summary
+		read.Agents, read.Deleted, read.Versions = 0, 0, 0
+		count := func(e Entry, err error) bool {
+			read.add(&e)
+			return yield(e, err)
+		}
 		for _, r := range ranges(namespace, prefix) {
-			if !a.yieldRange(r, yield) {
+			if !a.yieldRange(r, count) {
 				return
 			}
+		}
+		if namespace != "" {
+			return
+		}
+		if err := a.checkCounts(read); err != nil {
+			yield(Entry{}, err)
 		}
 	}
 }

@@ -5,12 +5,14 @@ package snapshot
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/codec/zframe"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // frameKind identifies the contents of a frame. The values are stored, so only append.
@@ -157,16 +159,25 @@ func readFrameHeader(r io.ReaderAt, offset, end int64) (frameInfo, []byte, error
 	return h, head, err
 }
 
-// readAt fills b from offset. It reports a short file as corrupt and wraps any other error from r.
+// readAt fills b from offset, which the archive's structure places within the file. An error is an
+// [iofault.Error], unless r reports damage.
 func readAt(r io.ReaderAt, b []byte, offset int64) error {
 	n, err := r.ReadAt(b, offset)
 	switch {
 	case n == len(b):
 		return nil
-	case err == nil || err == io.EOF: // io.ReaderAt returns io.EOF unwrapped
-		return corruptAt(offset, "the file ends after %d of %d bytes", n, len(b))
+	case err == nil || iofault.IsEnd(err):
+		err = iofault.Wrap(iofault.ErrShort)
+	case !errors.Is(err, hawser.ErrCorrupt):
+		err = iofault.Wrap(err)
 	}
 	return fmt.Errorf("read %d bytes at offset %d: %w", len(b), offset, err)
+}
+
+// isFailure reports whether err is an error that proves nothing about the archive's bytes, such as
+// a failure of the underlying reader.
+func isFailure(err error) bool {
+	return iofault.Is(err) || hawser.CodeOf(err) == hawser.CodeInternal
 }
 
 // String describes the kind for error messages.

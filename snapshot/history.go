@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"slices"
 	"sort"
@@ -113,12 +112,12 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 	for broken := false; ; {
 		item, p, err := scan.nextItem()
 		switch {
-		case errors.Is(err, io.EOF):
+		case errors.Is(err, errEnd):
 			if err := check.end(); own && !broken && err != nil {
 				damaged(s.offset, inFrame(makeItemPos(s.offset, 0), err))
 			}
 			return found.list, nil
-		case err != nil && hawser.CodeOf(err) == hawser.CodeInternal:
+		case isFailure(err):
 			return nil, err
 		case err != nil:
 			broken = true
@@ -277,7 +276,7 @@ func (h *History) Versions() iter.Seq2[*Version, error] {
 		s := h.archive.scan(frameAgent, h.versions.frame(), h.entry.offset+h.entry.length)
 		for {
 			item, p, err := s.nextItem()
-			if errors.Is(err, io.EOF) {
+			if errors.Is(err, errEnd) {
 				return
 			}
 			if err != nil {

@@ -5,6 +5,7 @@ package snapshot
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -110,7 +111,7 @@ func (h *History) load(s chainLink) (record.Content, error) {
 	}
 	for i := range c.Parts {
 		item, _, err := scan.nextItem()
-		if err != nil {
+		if err != nil && !errors.Is(err, errEnd) {
 			return record.Content{}, fmt.Errorf("part %d of %d: %w", i, c.Parts, err)
 		}
 		part, ok := item.(*Part)

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 )
 
@@ -25,6 +24,10 @@ func (p itemPos) at() int      { return int(p & (1<<itemPosBits - 1)) }
 // maxOffset is the largest file size whose item positions fit in an int64.
 const maxOffset = 1 << (63 - itemPosBits)
 
+// errEnd means that a scanner has read its last frame. It is private, so no error of the underlying
+// reader can match it.
+var errEnd = errors.New("no more items")
+
 // scanner reads the items of consecutive frames.
 type scanner struct {
 	a    *Archive
@@ -41,13 +44,13 @@ func (a *Archive) scan(kind frameKind, begin, end int64) *scanner {
 	return &scanner{a: a, kind: kind, next: begin, end: end}
 }
 
-// nextEncoded returns the next encoded item, or io.EOF after the last. The caller may retain the bytes.
+// nextEncoded returns the next encoded item, or errEnd after the last. The caller may retain the bytes.
 // After a damaged frame, the next call continues with the following frame if the damaged frame's
 // header is readable.
 func (s *scanner) nextEncoded() ([]byte, itemPos, error) {
 	if s.at >= len(s.payload) {
 		if s.next >= s.end {
-			return nil, 0, io.EOF
+			return nil, 0, errEnd
 		}
 		payload, next, err := readFrame(s.a.r, s.kind, s.next, s.end)
 		s.payload, s.frame, s.at = payload, s.next, 0
@@ -90,15 +93,24 @@ func inFrame(p itemPos, err error) error {
 }
 
 // Items returns the items of an agent's section: the agent, the segments and contents that no
-// earlier section holds, and the versions. The sequence ends after its first error.
+// earlier section holds, and the versions. The sequence ends after its first error. If it ends
+// without an error, it has returned as many versions as the entry states.
 func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		s := a.scan(frameAgent, e.offset, e.offset+e.length)
+		var read tally
 		for {
 			item, _, err := s.nextItem()
-			if errors.Is(err, io.EOF) || !yield(item, err) || err != nil {
+			if errors.Is(err, errEnd) {
+				break
+			}
+			if !yield(item, err) || err != nil {
 				return
 			}
+			read.addItem(item)
+		}
+		if isLender := e.ID.IsZero(); !isLender && read.Versions != e.Versions {
+			yield(nil, corruptAt(e.offset, "read %d versions of agent %q, expected %d", read.Versions, e.ID.String(), e.Versions))
 		}
 	}
 }
@@ -114,18 +126,22 @@ func (e Entry) Lenders() []Entry {
 }
 
 // Encoded returns all items except those of [Archive.Access], in order and in the encoded form that
-// an import accepts. It checks only the frames; [Archive.Verify] checks the items. The sequence
-// ends after its first error.
+// an import accepts. It checks the frames, and at the end compares the numbers of items with the
+// summary; [Archive.Verify] checks the items. The sequence ends after its first error.
 func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
+		var read tally
 		for _, s := range []*scanner{
 			a.scan(frameCluster, a.begin, a.trailer.agents), a.scan(frameAgent, a.trailer.agents, a.trailer.table),
 			a.scan(frameWork, a.work, a.trailer.summary),
 		} {
 			for {
 				item, _, err := s.nextEncoded()
-				if errors.Is(err, io.EOF) {
+				if errors.Is(err, errEnd) {
 					break
+				}
+				if err == nil {
+					err = read.addEncoded(item)
 				}
 				if err == nil && a.header.Access && s.kind == frameCluster && itemType(item[0]).isAccess() {
 					continue
@@ -134,6 +150,9 @@ func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 					return
 				}
 			}
+		}
+		if err := a.checkCounts(read.Summary); err != nil {
+			yield(nil, err)
 		}
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // Report is the result of verifying an archive.
@@ -102,8 +102,10 @@ func (v *verifier) hash() error {
 	buffer := make([]byte, min(end, maxFrame))
 	for at := int64(0); at < end; {
 		n := min(int64(len(buffer)), end-at)
-		if err := readAt(v.shared.archive.r, buffer[:n], at); err != nil {
+		if err := readAt(v.shared.archive.r, buffer[:n], at); isFailure(err) {
 			return err
+		} else if err != nil {
+			return nil //nolint:nilerr // the task that reads the damaged frame reports it, and SHA256 remains false
 		}
 		sum.Write(buffer[:n])
 		at += n
@@ -121,13 +123,13 @@ func (v *verifier) cluster() error {
 	s := v.shared.archive.scan(frameCluster, v.shared.archive.begin, v.shared.archive.trailer.agents)
 	for {
 		item, p, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return v.shared.advance(v.shared.archive.trailer.agents)
 		}
 		if err == nil {
 			err = v.clusterItem(&o, item)
 		}
-		if err != nil && hawser.CodeOf(err) == hawser.CodeInternal {
+		if isFailure(err) {
 			return err
 		}
 		if err != nil {
@@ -160,7 +162,7 @@ func (v *verifier) work() error {
 	s := v.shared.archive.scan(frameWork, v.shared.archive.work, v.shared.archive.trailer.summary)
 	for {
 		item, p, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return nil
 		}
 		if err == nil {
@@ -169,7 +171,7 @@ func (v *verifier) work() error {
 			}
 			v.counted.addWork(item)
 		}
-		if err != nil && hawser.CodeOf(err) == hawser.CodeInternal {
+		if isFailure(err) {
 			return err
 		}
 		if err != nil {
@@ -183,7 +185,7 @@ func (v *verifier) work() error {
 
 // block records that block b of the agent table is unreadable because of err.
 func (v *verifier) block(b block, err error) error {
-	if hawser.CodeOf(err) == hawser.CodeInternal {
+	if isFailure(err) {
 		return err
 	}
 	v.damaged(b.offset, hawser.AgentID{}, err)
@@ -231,6 +233,9 @@ func (v *verifier) agent(e Entry) error {
 	}
 	got := Entry{ID: e.ID, offset: e.offset, length: e.length, needs: e.needs}
 	for version, err := range h.Versions() {
+		if isFailure(err) {
+			return err
+		}
 		if err != nil {
 			break // the damage is already reported, and the missing versions are counted below
 		}
@@ -264,8 +269,10 @@ func (v *verifier) version(h *History, version *Version) error {
 	switch {
 	case err == nil:
 		v.report.Bytes += int64(len(state))
+	case iofault.Is(err):
+		return err
 	case version.State == hawser.VersionBad:
-	case hawser.CodeOf(err) == hawser.CodeInternal:
+	case isFailure(err):
 		return err
 	default:
 		v.badFrom(h, version.Number, 1, err)

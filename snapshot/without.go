@@ -21,7 +21,8 @@ import (
 // the omitted agents' version numbers.
 //
 // The archive must be intact. Any damage causes an error that matches hawser.ErrCorrupt, and the
-// output is then not a valid archive. Without needs the memory of one reader and one writer.
+// output is then not a valid archive. Without completes the output only if the items that it has
+// kept and removed add up to the archive's summary. It needs the memory of one reader and one writer.
 func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.AgentID) bool) (Summary, error) {
 	w, err := NewWriter(out, a.header)
 	if err != nil {
@@ -31,7 +32,7 @@ func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.A
 		a: a, w: w, gone: gone, removed: map[int64]bool{}, floors: map[string]*Floor{}, inboxes: map[string]uint64{},
 		borrowed: map[uint64][]run{}, next: map[uint64]uint32{}, source: &History{archive: a, cache: newCache()},
 	}
-	steps := []func(context.Context) error{r.plan, r.cluster, r.agents, r.work, func(context.Context) error { return w.Close() }}
+	steps := []func(context.Context) error{r.plan, r.cluster, r.agents, r.work, r.finish}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return Summary{}, err
@@ -58,6 +59,23 @@ type remover struct {
 	borrowed map[uint64][]run
 	next     map[uint64]uint32
 	source   *History
+
+	// read counts the items of the original, except for the sections of the removed agents. omitted
+	// holds the totals of those agents, from the table.
+	read    tally
+	omitted Summary
+}
+
+// finish completes the output, unless items are missing from it.
+func (r *remover) finish(context.Context) error {
+	total := r.read.Summary
+	total.merge(&r.omitted)
+	// The removed sections are not read. The writer checks that each version has its contents.
+	total.Segments, total.Contents = r.a.summary.Segments, r.a.summary.Contents
+	if err := r.a.checkCounts(total); err != nil {
+		return err
+	}
+	return r.w.Close()
 }
 
 // plan finds the agents to remove. It indexes the data of those removed agents that remaining
@@ -70,6 +88,7 @@ func (r *remover) plan(ctx context.Context) error {
 		}
 		if r.gone(e.ID) {
 			r.removed[e.offset] = true
+			r.omitted.add(&e)
 			if err := r.raiseFloorAbove(e); err != nil {
 				return err
 			}
@@ -125,15 +144,16 @@ func (r *remover) cluster(context.Context) error {
 	s := r.a.scan(frameCluster, r.a.begin, r.a.trailer.agents)
 	for {
 		item, _, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			break
 		}
+		if err != nil {
+			return err
+		}
+		r.read.addItem(item)
 		if floor, ok := item.(*Floor); ok {
 			r.raise(*floor)
-		} else if err == nil {
-			err = r.w.Append(item)
-		}
-		if err != nil {
+		} else if err := r.w.Append(item); err != nil {
 			return err
 		}
 	}
@@ -171,8 +191,11 @@ func (r *remover) agent(e Entry) error {
 	s := r.a.scan(frameAgent, e.offset, e.offset+e.length)
 	for {
 		encoded, _, err := s.nextEncoded()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return nil
+		}
+		if err == nil {
+			err = r.read.addEncoded(encoded)
 		}
 		if err != nil {
 			return err
@@ -307,7 +330,7 @@ func (r *remover) contents(run run, from, to uint32) error {
 	}
 	for {
 		encoded, _, err := s.nextEncoded()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return nil
 		}
 		if err != nil {

@@ -6,7 +6,6 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"slices"
 
@@ -31,12 +30,13 @@ func (r *remover) work(ctx context.Context) error {
 	s, inboxes := r.a.scan(frameWork, r.a.work, r.a.trailer.summary), false
 	for {
 		item, _, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			break
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
+		r.read.addItem(item)
 		switch item := item.(type) {
 		case *Message:
 			if r.gone(item.Agent) {
@@ -103,7 +103,7 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	s := r.a.scan(frameWork, r.a.work, r.a.trailer.summary)
 	for {
 		encoded, p, err := s.nextEncoded()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return orphans, nil
 		}
 		if err != nil {
@@ -152,7 +152,7 @@ func (r *remover) orphan(o *orphan) error {
 	s, begun := r.a.scan(frameWork, o.at.frame(), r.a.trailer.summary), false
 	for {
 		item, p, err := s.nextItem()
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, errEnd) {
 			return nil
 		}
 		if err != nil {

@@ -10,7 +10,6 @@ import (
 	"io"
 	"strings"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
@@ -68,14 +67,8 @@ func withIncrement(ctx context.Context, p Place, f File, secrets encryption.Secr
 	return use(r)
 }
 
-// inFile adds the name of f to err. Damage to encrypted data then matches hawser.ErrCorrupt, like other
-// damage.
-func inFile(f File, err error) error {
-	if errors.Is(err, encryption.ErrDamaged) {
-		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "decrypt", Err: err}
-	}
-	return fmt.Errorf("%s: %w", f.Name, err)
-}
+// inFile adds the name of f to err.
+func inFile(f File, err error) error { return fmt.Errorf("%s: %w", f.Name, err) }
 
 // IncrementHeader returns the header of an increment.
 func IncrementHeader(ctx context.Context, p Place, f File, secrets encryption.Secrets) (h increment.Header, err error) {

@@ -12,9 +12,11 @@ import (
 	"io"
 	"iter"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/codec/zframe"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // Reader reads an increment once, from start to end. It treats the file as untrusted. Errors match
@@ -43,12 +45,32 @@ func (r *Reader) Header() Header { return r.header }
 
 func (r *Reader) read(n uint32) ([]byte, error) {
 	b := make([]byte, n)
-	got, err := io.ReadFull(r.in, b)
-	if r.offset += int64(got); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	got, err := r.fill(b)
+	if r.offset += int64(got); err != nil {
+		return nil, err
+	}
+	if got < len(b) {
 		return nil, corrupt("the file is truncated at offset %d", r.offset)
 	}
 	r.sum.Write(b)
-	return b, err
+	return b, nil
+}
+
+// fill reads until b is full or the file ends. Unlike io.ReadFull, it distinguishes the end of the
+// file from a reader that fails with io.ErrUnexpectedEOF.
+func (r *Reader) fill(b []byte) (n int, err error) {
+	for n < len(b) && err == nil {
+		var k int
+		k, err = r.in.Read(b[n:])
+		n += k
+	}
+	switch {
+	case n == len(b) || iofault.IsEnd(err):
+		return n, nil
+	case errors.Is(err, hawser.ErrCorrupt):
+		return n, err
+	}
+	return n, iofault.Wrap(err)
 }
 
 // Records returns the records in order. The caller may retain them. The file is known to be complete
@@ -133,8 +155,9 @@ func (r *Reader) end() error {
 	case len(r.pending) > 0:
 		return corrupt("the last record is incomplete")
 	}
-	if n, _ := io.ReadFull(r.in, make([]byte, 1)); n > 0 {
+	n, err := r.fill(make([]byte, 1))
+	if n > 0 {
 		return corrupt("unexpected bytes after offset %d", r.offset)
 	}
-	return nil
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // Raw is the underlying file on disk. A read-only file only needs ReadAt and Close to work.
@@ -184,7 +185,7 @@ func (k *Keys) findOrNone(id []byte) (key []byte, plain bool) {
 
 // readHeader reads the header of a file, padded with zeros if the file is shorter.
 func readHeader(raw io.ReaderAt) (h header, err error) {
-	if _, err = raw.ReadAt(h[:], 0); errors.Is(err, io.EOF) {
+	if _, err = raw.ReadAt(h[:], 0); iofault.IsEnd(err) {
 		err = nil
 	}
 	return h, err

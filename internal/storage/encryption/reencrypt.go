@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // KeyUsage counts the bytes on disk by the key that encrypts them.
@@ -284,7 +285,7 @@ func copyTo(ctx context.Context, to *Writer, from io.ReaderAt, rate *flowcontrol
 	pending := int64(0)
 	for at := int64(0); ; {
 		n, err := from.ReadAt(buf, at)
-		if err != nil && !errors.Is(err, io.EOF) {
+		if err != nil && !iofault.IsEnd(err) {
 			return err
 		}
 		isEnd := err != nil

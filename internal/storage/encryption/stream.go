@@ -13,6 +13,8 @@ import (
 	"math"
 	"sort"
 	"sync"
+
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 const (
@@ -155,7 +157,7 @@ func (s *stream) next() ([]byte, error) {
 			_, err = io.CopyN(&s.body, s.in, int64(length)+tagSize)
 		}
 	}
-	if errors.Is(err, io.EOF) {
+	if iofault.IsEnd(err) {
 		err = nil
 	}
 	return s.body.Bytes(), err

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"sync"
+
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 const (
@@ -120,7 +122,10 @@ func (t *table) read(p []byte, off int64, buf []byte) (n int, err error) {
 	first := off / blockSize
 	blocks := min((end-1)/blockSize-first+1, readBlocks)
 	buf = buf[:min(blocks*recordSize, blockOffset(t.last())+overhead+t.size-t.last()*blockSize-blockOffset(first))]
-	if _, err := t.in.ReadAt(buf, blockOffset(first)); err != nil && !errors.Is(err, io.EOF) {
+	if got, err := t.in.ReadAt(buf, blockOffset(first)); got < len(buf) {
+		if err == nil || iofault.IsEnd(err) {
+			err = errShort
+		}
 		return 0, err
 	}
 	for block := first; len(buf) > 0; block++ {
@@ -148,7 +153,7 @@ func readIntactPrefix(in io.ReaderAt, with aead, take func([]byte) error) error 
 	record := make([]byte, recordSize)
 	for block := int64(0); ; block++ {
 		n, err := in.ReadAt(record, blockOffset(block))
-		if err != nil && !errors.Is(err, io.EOF) {
+		if err != nil && !iofault.IsEnd(err) {
 			return err
 		}
 		data, last, err := openRecord(with, record[:n], block)
