@@ -20,6 +20,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 const (
@@ -44,16 +45,22 @@ var _ backupstore.Place = (*Bucket)(nil)
 // s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL. The query is
 // optional. New makes no network calls.
 func New(text string, getenv func(string) string) (*Bucket, error) {
+	return NewWithTransport(text, getenv, defaultTransport())
+}
+
+// NewWithTransport is like [New], but sends all requests through transport. The transport must end a
+// request, and the reads of its response, when the request's context is done.
+func NewWithTransport(text string, getenv func(string) string, transport http.RoundTripper) (*Bucket, error) {
 	a, err := parseAddress(text, getenv)
 	if err != nil {
 		return nil, err
 	}
-	return a.open(transport()), nil
+	return a.open(transport), nil
 }
 
 func (a address) open(by http.RoundTripper) *Bucket {
 	options := s3.Options{
-		Region: a.region, HTTPClient: &http.Client{Transport: by}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
+		Region: a.region, HTTPClient: &http.Client{Transport: watchdog{by}}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
 		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
 		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			k, err := a.keys.read()
@@ -87,30 +94,36 @@ func (s signer) SignHTTP(
 	return s.Signer.SignHTTP(ctx, keys, r, payload, service, region, at, options...)
 }
 
-func transport() http.RoundTripper {
+func defaultTransport() http.RoundTripper {
 	t, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
 		return http.DefaultTransport
 	}
-	t = t.Clone()
-	t.ResponseHeaderTimeout = callTimeout
-	return t
+	return t.Clone()
 }
 
 // key returns the object key for the file name.
 func (b *Bucket) key(name string) *string { return aws.String(b.prefix + name) }
 
+// wrapError describes the failure err of a request. The result matches fs.ErrNotExist only if the
+// service reports that the file does not exist. Any other result is an [iofault.Error]. It hides the
+// errors of local files and sockets, which callers would take for statements about the backup file.
 func (b *Bucket) wrapError(what string, err error) error {
 	if err == nil {
 		return nil
 	}
 	switch codeOf(err) {
-	case "NoSuchKey", "NotFound":
-		err = errors.Join(fs.ErrNotExist, err)
+	case "NoSuchKey":
+		return b.missing(what, err)
 	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
 		err = fmt.Errorf("%w; add path-style=false to the address", err)
 	}
-	return fmt.Errorf("%s: %s: %w", b, what, err)
+	return fmt.Errorf("%s: %s: %w", b, what, iofault.Wrap(err, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission))
+}
+
+// missing returns the error for a file that does not exist.
+func (b *Bucket) missing(what string, err error) error {
+	return fmt.Errorf("%s: %s: %w", b, what, errors.Join(fs.ErrNotExist, err))
 }
 
 // List implements backupstore.Place.
@@ -126,6 +139,9 @@ func (b *Bucket) ListSince(ctx context.Context, since string) ([]backupstore.Fil
 	pages := s3.NewListObjectsV2Paginator(b.client, in)
 	for pages.HasMorePages() {
 		page, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx) })
+		if err == nil && aws.ToBool(page.IsTruncated) && !pages.HasMorePages() {
+			err = errors.New("the service has truncated the listing without a continuation token")
+		}
 		if err != nil {
 			return nil, b.wrapError("list archives", err)
 		}

@@ -7,5 +7,9 @@
 // cloud metadata service for credentials. Archives are uploaded in 32 MiB parts, one at a time, and
 // read with limited read-ahead, so memory use is bounded.
 //
-// The package starts no goroutines.
+// A request that transfers no byte for 20 s is abandoned and retried, and a download resumes at the
+// offset that it has reached. A request that still fails returns an iofault.Error, which never
+// matches io.EOF, fs.ErrNotExist or an error for damaged data.
+//
+// No goroutine of the package outlives a call.
 package s3

@@ -6,9 +6,8 @@ package s3
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -34,8 +33,11 @@ type content struct {
 	size   int64
 	etag   *string
 
-	mu   sync.Mutex
+	// busy is a lock for runs. It is a channel because its holder waits for the network.
+	busy chan struct{}
 	runs []run // most recently used last
+	// failure is the error of the last download that failed.
+	failure atomic.Pointer[error]
 }
 
 // run is a cached byte range.
@@ -50,6 +52,12 @@ func (b *Bucket) stat(ctx context.Context, name string) (*s3.HeadObjectOutput, e
 	head, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.HeadObjectOutput, error) {
 		return b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.bucket, Key: b.key(name)})
 	})
+	if codeOf(err) == "NotFound" { // the response to HEAD has no body with a more exact code
+		return nil, b.missing("open "+name, err)
+	}
+	if err == nil && head.ContentLength == nil {
+		err = errors.New("the response has no Content-Length")
+	}
 	return head, b.wrapError("open "+name, err)
 }
 
@@ -59,7 +67,7 @@ func (b *Bucket) Open(ctx context.Context, name string) (backupstore.Content, er
 	if err != nil {
 		return nil, err
 	}
-	return &content{ctx: ctx, bucket: b, name: name, size: aws.ToInt64(head.ContentLength), etag: head.ETag}, nil
+	return &content{ctx: ctx, bucket: b, name: name, size: aws.ToInt64(head.ContentLength), etag: head.ETag, busy: make(chan struct{}, 1)}, nil
 }
 
 // Size implements backupstore.Content.
@@ -73,11 +81,16 @@ func (c *content) ReadAt(p []byte, off int64) (n int, err error) {
 	if off < 0 {
 		return 0, errors.New("offset is negative")
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	earlier := c.failure.Load()
+	c.busy <- struct{}{}
+	defer func() { <-c.busy }()
+	if failure := c.failure.Load(); failure != earlier {
+		return 0, *failure // concurrent reads fail together, instead of each waiting for its own retries
+	}
 	for n < len(p) && off < c.size {
 		r, err := c.findLocked(off)
 		if err != nil {
+			c.failure.Store(new(err))
 			return n, err
 		}
 		k := copy(p[n:], r.data[off-r.at:])
@@ -101,26 +114,12 @@ func (c *content) findLocked(off int64) (run, error) {
 			ahead = min(2*int64(len(r.data)), maxReadAhead)
 		}
 	}
-	r, err := c.fetch(off, min(ahead, c.size-off))
-	if err != nil {
+	r := run{off, make([]byte, min(ahead, c.size-off))}
+	if err := c.download(r.data, off); err != nil {
 		return run{}, c.bucket.wrapError("read "+c.name, err)
 	}
 	if c.runs = append(c.runs, r); len(c.runs) > maxCachedRuns {
 		c.runs = c.runs[1:]
 	}
 	return r, nil
-}
-
-func (c *content) fetch(off, length int64) (run, error) {
-	return withTimeout(c.ctx, transferTimeout, func(ctx context.Context) (run, error) {
-		got, err := c.bucket.client.GetObject(ctx, &s3.GetObjectInput{
-			Bucket: &c.bucket.bucket, Key: c.bucket.key(c.name), IfMatch: c.etag, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+length-1)),
-		})
-		if err != nil {
-			return run{}, err
-		}
-		r := run{off, make([]byte, length)}
-		_, err = io.ReadFull(got.Body, r.data)
-		return r, errors.Join(err, got.Body.Close())
-	})
 }

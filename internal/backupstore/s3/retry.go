@@ -6,13 +6,22 @@ package s3
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
+)
+
+const (
+	// maxAttempts limits the attempts of a call, and the attempts of a download without progress.
+	maxAttempts = 6
+	// firstBackoff is the max delay before the second attempt. It doubles with each attempt.
+	firstBackoff = 200 * time.Millisecond
 )
 
 // retryer is the SDK's standard retryer, extended for storages other than AWS: it also retries
@@ -21,6 +30,12 @@ type retryer struct{ *retry.Standard }
 
 func newRetryer() retryer {
 	return retryer{retry.NewStandard(func(o *retry.StandardOptions) {
+		o.MaxAttempts = maxAttempts
+		o.RateLimiter = ratelimit.None // after a long outage, the SDK's budget would allow no retries
+		o.Backoff = retry.BackoffDelayerFunc(func(attempt int, _ error) (time.Duration, error) {
+			limit := firstBackoff << min(max(attempt-1, 0), maxAttempts)
+			return limit/2 + rand.N(limit/2), nil
+		})
 		o.Retryables = append(o.Retryables, retry.RetryableHTTPStatusCode{Codes: map[int]struct{}{http.StatusTooManyRequests: {}}})
 	})}
 }

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5" //nolint:gosec // the S3 protocol requires MD5 checksums
+	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -22,12 +23,24 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
+const (
+	// tokenKey is the name of the metadata that holds an upload's token.
+	tokenKey = "hawser-upload"
+	// A service may be silent while it stores a part that a proxy has buffered, and while it joins
+	// the parts. These are the lowest rates for that work that do not count as a stall.
+	partBytesPerSecond, commitBytesPerSecond = 256 << 10, 8 << 20
+)
+
 // upload sends an archive part by part.
 type upload struct {
 	ctx    context.Context //nolint:containedctx // stored here, because the method Write takes no context
 	bucket *Bucket
 	name   string
 	id     string
+	// token is a random value in the file's metadata, by which the upload recognizes its own file.
+	token string
+	// size is the number of bytes in the uploaded parts.
+	size int64
 	// data buffers the next part. parts lists the uploaded parts.
 	data  []byte
 	parts []types.CompletedPart
@@ -40,17 +53,18 @@ type upload struct {
 func (b *Bucket) Create(ctx context.Context, name string) (backupstore.Upload, error) {
 	if _, err := b.stat(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil {
-			err = b.wrapError("write "+name, fs.ErrExist)
+			err = fmt.Errorf("%s: write %s: %w", b, name, fs.ErrExist)
 		}
 		return nil, err
 	}
+	token := rand.Text()
 	begun, err := withTimeout(ctx, callTimeout, func(ctx context.Context) (*s3.CreateMultipartUploadOutput, error) {
-		return b.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &b.bucket, Key: b.key(name)})
+		return b.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &b.bucket, Key: b.key(name), Metadata: map[string]string{tokenKey: token}})
 	})
 	if err != nil {
 		return nil, b.wrapError("write "+name, err)
 	}
-	return &upload{ctx: ctx, bucket: b, name: name, id: aws.ToString(begun.UploadId)}, nil
+	return &upload{ctx: ctx, bucket: b, name: name, id: aws.ToString(begun.UploadId), token: token}, nil
 }
 
 // Write implements io.Writer.
@@ -83,7 +97,8 @@ func (u *upload) send() error {
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
 	sum := md5.Sum(u.data)                                        //nolint:gosec // MD5 is only a transfer checksum here
 	timeout := transferTimeout * time.Duration(1+len(u.data)>>28) // a larger part gets one more timeout for every 256 MiB
-	sent, err := withTimeout(u.ctx, timeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
+	state := &call{processing: time.Duration(len(u.data)/partBytesPerSecond) * time.Second}
+	sent, err := withTimeout(withCall(u.ctx, state), timeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
 			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
@@ -92,6 +107,7 @@ func (u *upload) send() error {
 	if err != nil {
 		return u.bucket.wrapError("write "+u.name, err)
 	}
+	u.size += int64(len(u.data))
 	u.parts, u.data = append(u.parts, part(number, sent.ETag)), u.data[:0]
 	return nil
 }
@@ -103,20 +119,30 @@ func (u *upload) Commit() error {
 			return errors.Join(err, u.Discard())
 		}
 	}
-	_, err := withTimeout(u.ctx, transferTimeout, func(ctx context.Context) (*s3.CompleteMultipartUploadOutput, error) {
+	state := &call{processing: time.Duration(u.size/commitBytesPerSecond) * time.Second}
+	_, err := withTimeout(withCall(u.ctx, state), transferTimeout, func(ctx context.Context) (*s3.CompleteMultipartUploadOutput, error) {
 		return u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
 		})
 	})
-	if err != nil {
+	if err != nil && !u.isCommitted() {
 		return errors.Join(u.bucket.wrapError("write "+u.name, err), u.Discard())
 	}
 	return nil
 }
 
+// isCommitted reports whether the bucket contains the file of this upload. That is the case after a
+// failed commit if only the response was lost.
+func (u *upload) isCommitted() bool {
+	ctx, cancel := context.WithTimeout(u.ctx, stallTimeout)
+	defer cancel()
+	head, err := u.bucket.stat(ctx, u.name)
+	return err == nil && head.Metadata[tokenKey] == u.token && aws.ToInt64(head.ContentLength) == u.size
+}
+
 // Discard implements backupstore.Upload.
 func (u *upload) Discard() error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), callTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), stallTimeout)
 	defer cancel()
 	return u.bucket.abort(ctx, u.name, u.id)
 }
