@@ -137,7 +137,9 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 	case !imported:
 		return refuse(hawser.CodeRefused, "only a cluster that was restored from an archive can continue another cluster")
 	}
-	c.State.Continues = t.Cluster
+	if c.State.Continues = t.Cluster; c.State.Level >= table.Level5 {
+		c.State.Continued = c.State.Time
+	}
 	return c.Result(), nil
 }
 

@@ -41,6 +41,8 @@ type queueModel struct {
 	rates  map[[2]string]int64
 	agents map[string]*dueAgent
 	now    int64
+	// restored is the time of the last restore or of its continuation, or 0.
+	restored int64
 }
 
 // dueMemory models what the index remembers about an agent's last claim, such as whether it expired
@@ -76,6 +78,8 @@ func (m *queueModel) note(c fsm.Command, res fsm.Result) {
 	switch c := c.(type) {
 	case *queue.Serve:
 		m.served[c.Prefix.Name] = cmp.Or(c.WakeLabel, m.served[c.Prefix.Name])
+	case *fsm.Continue:
+		m.restored = res.Time.UnixNano()
 	case *queue.Unserve:
 		delete(m.served, c.Prefix.Name)
 	case *queue.Postpone:
@@ -175,13 +179,17 @@ func (m *queueModel) allowedAt(a *dueAgent) int64 {
 			running++
 		}
 	}
-	switch {
-	case bounds.concurrency > 0 && running >= bounds.concurrency:
-		return math.MaxInt64
-	case bounds.interval > 0:
-		return max(a.time, m.rates[a.limit])
+	at := a.time
+	if bounds.concurrency > 0 {
+		if running >= bounds.concurrency {
+			return math.MaxInt64
+		}
+		at = max(at, m.restored+int64(30*time.Second))
 	}
-	return a.time
+	if bounds.interval > 0 {
+		at = max(at, m.rates[a.limit], m.restored+int64(bounds.interval))
+	}
+	return at
 }
 
 // queues returns the result that [queue.Index.Stats] must have. For a queue with a rate limit,
@@ -262,10 +270,11 @@ func (m *queueModel) isFirstOfLane(name string) bool {
 	return true
 }
 
-// hasRate reports whether an agent of a queue has a rate.
-func (m *queueModel) hasRate(q hawser.Queue) bool {
+// mayWaitLonger reports whether an agent of a queue may be on the timeline at an earlier time than
+// its limit allowed. That holds for a rate, and for any limit in a restored cluster.
+func (m *queueModel) mayWaitLonger(q hawser.Queue) bool {
 	for _, a := range m.agents {
-		if a.Prefix == q.Prefix && a.Topic == q.Topic && modelLimits[a.limit[1]].interval > 0 {
+		if a.Prefix == q.Prefix && a.Topic == q.Topic && (modelLimits[a.limit[1]].interval > 0 || m.restored != 0 && a.limit[1] != "") {
 			return true
 		}
 	}

@@ -43,7 +43,36 @@ func TestQueues_MatchRecomputation(t *testing.T) {
 	}
 	fsm.CheckStore(t, g.m)
 	g.checkBatching()
-	g.checkImport()
+	copied := *g
+	copied.queueTester = &queueTester{importer: g.importer}
+	copied.restore()
+	g.checkEmptied()
+}
+
+// At level 5, the queues also equal the recomputation while the cluster is lost and restored again
+// and again, and continues the lost cluster at any later time.
+func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 1))
+	g := &queueGenerator{queueTester: newQueueTester(t, table.Level5), rng: rng, model: newQueueModel(), done: map[string]int{}}
+	for life := range 5 {
+		if life > 0 {
+			g.restore()
+		}
+		continueAt := rng.IntN(300)
+		for i := range 400 {
+			if g.stamp += rng.Int64N(8e6); rng.IntN(60) == 0 {
+				g.stamp += rng.Int64N(int64(queue.RestoreGrace))
+			}
+			if life > 0 && i == continueAt {
+				g.run(&fsm.Continue{Cluster: [16]byte{8}})
+			}
+			g.step()
+		}
+		fsm.CheckStore(t, g.m)
+	}
+	if g.done["grants"] < 25 {
+		t.Errorf("only %d agents were claimed", g.done["grants"])
+	}
 	g.checkEmptied()
 }
 
@@ -89,7 +118,7 @@ func (g *queueGenerator) compare(i *importer, model *queueModel, after fsm.Comma
 		got, err := queue.Index{Tx: v.Tx()}.Stats("", "", v.Info().Time)
 		want := model.queues()
 		for i := range min(len(got), len(want)) {
-			if model.hasRate(want[i]) {
+			if want[i].Due > 0 && model.mayWaitLonger(want[i]) {
 				want[i].OldestWait = max(want[i].OldestWait, got[i].OldestWait)
 			}
 		}
@@ -154,7 +183,7 @@ func (g *queueGenerator) operate(a *table.Agent) {
 	case 5:
 		g.run(&history.Reclaim{Agent: a.ID, Limit: 100})
 	default:
-		name := agentID(fmt.Sprint("cut", g.index))
+		name := agentID(fmt.Sprint("cut", g.serial))
 		made := g.run(&cut.MakeCut{Name: name, ByPrefix: true, Prefix: prefix.Name})
 		g.run(g.save("chat/vip/a"))
 		g.run(&cut.RollbackCut{Cut: name, Revision: uint64(made.Revision), LeaveOut: true, Request: history.Request{Nonce: nonce(name.Name)}})
@@ -234,7 +263,7 @@ func (g *queueGenerator) release(id hawser.AgentID) {
 
 // transact commits a transaction that saves one agent.
 func (g *queueGenerator) transact(name string) {
-	id, state := hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: fmt.Sprint("t", g.index)}, g.saving(name, g.labels(name)...)
+	id, state := hawser.TxnID{Namespace: hawser.DefaultNamespace, ID: fmt.Sprint("t", g.serial)}, g.saving(name, g.labels(name)...)
 	a, _ := g.agent(name)
 	vote := &twophase.VoteTxn{ID: id, Agent: a.ID, Yes: true, Fence: state.Fence, State: state}
 	state.Fence, state.Expect = 0, &a.Live
@@ -260,19 +289,29 @@ func (g *queueGenerator) checkBatching() {
 	}
 }
 
-// checkImport checks that restoring an archive rebuilds the index of due agents. It compares with a
-// new model, because an archive contains neither claims nor the prefixes registered with Serve.
-func (g *queueGenerator) checkImport() {
-	restored := &queueTester{importer: restore(g.t, g.m)}
-	restored.backfill()
-	g.compare(restored.importer, newQueueModel(), &history.ImportEnd{})
+// restore replaces the machine by one that is restored from its archive, and checks the rebuilt
+// index. The model starts again, because an archive contains neither claims nor served prefixes.
+func (g *queueGenerator) restore() {
+	g.importer, g.log, g.model = restore(g.t, g.m), nil, newQueueModel()
+	if g.m.Info().Level >= table.Level5 {
+		g.model.restored = g.stamp
+	}
+	g.backfill()
+	g.compare(g.importer, g.model, &history.ImportEnd{})
 }
 
 func (g *queueGenerator) checkEmptied() {
 	for _, name := range queueAgents {
 		a, _ := g.agent(name)
+		for ; a.Busy; a, _ = g.agent(name) { // a waiting lease may get the agent next
+			g.release(a.ID)
+		}
 		g.run(&claim.EndClaim{Agent: a.ID, Epoch: a.Epoch, Unclaim: true})
-		g.run(&history.Delete{Agent: a.ID, Request: g.request(name)})
+		request := g.request(name)
+		request.Seen = a.Live // below the head after an undelete
+		if res := g.run(&history.Delete{Agent: a.ID, Request: request}); res.Err != nil && a.Live != 0 {
+			g.t.Errorf("delete %s: %v", name, res.Err)
+		}
 	}
 	for key := range stored(g.t, g.m) {
 		// After all agents are deleted, the index of due agents may still hold its counters. It may

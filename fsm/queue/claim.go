@@ -236,13 +236,13 @@ func (s *selection) choose() (hawser.AgentID, error) {
 			return hawser.AgentID{}, err
 		}
 		id := hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name}
-		if isLimited, err := s.isLimited(id); err != nil || !isLimited {
+		if isLimited, err := s.moveBackIfLimited(id); err != nil || !isLimited {
 			return id, err
 		}
-		best.isStale, s.movedBack = true, s.movedBack+1
-		if _, err := s.refresh(id, func(a *attempts) { a.notBefore = s.State.Time + recheckDelay }); err != nil {
-			return hawser.AgentID{}, err
+		for i := range s.sources { // a lane's limit may be shared with other topics
+			s.sources[i].isStale = s.sources[i].isStale || s.State.Level >= table.Level5
 		}
+		best.isStale, s.movedBack = true, s.movedBack+1
 	}
 	return hawser.AgentID{}, nil
 }
@@ -268,17 +268,23 @@ func (s *selection) bestSource() (best *source, err error) {
 	return best, nil
 }
 
-// isLimited reports whether a concurrency or rate limit currently forbids claiming a due agent.
-// Normally, an agent with a limit waits in one of the limit's waiting lists (lanes), and isLimited
-// returns false for it. The check matters only for an agent that was put directly into its queue
-// because its limit already had maxLanes such lists.
-func (x Index) isLimited(id hawser.AgentID) (bool, error) {
+// moveBackIfLimited reports whether a concurrency or rate limit forbids claiming an agent on the
+// timeline, and then moves the agent to a later time. That happens in two cases: the agent is in no
+// [lane] because its limit has maxLanes lanes, or the [hold] on its limit has been extended.
+func (x Index) moveBackIfLimited(id hawser.AgentID) (bool, error) {
 	e, err := x.entry(id)
-	if err != nil || e.isLaned || e.bounds == (bounds{}) {
+	if err != nil || e.bounds == (bounds{}) || e.isLaned && !x.isRestored() {
 		return false, err
 	}
 	l, err := x.limit(id.Namespace, &e)
-	return l.allows(e.bounds) > x.State.Time, err
+	if err != nil || l.allows(e.bounds) <= x.State.Time {
+		return false, err
+	}
+	if e.isLaned {
+		return true, x.editLimit(id.Namespace, &e, func(*limit) error { return nil })
+	}
+	_, err = x.refresh(id, func(a *attempts) { a.notBefore = x.State.Time + recheckDelay })
+	return true, err
 }
 
 // advanceFronts advances the positions at which scans of a queue's lists begin, past the agents

@@ -30,6 +30,13 @@
 // A key has at most 64 lanes, which bounds the work of a refresh. Agents of further topics are on
 // the timeline themselves, and [Claim] moves them back by a second if their key is full.
 //
+// # After a restore
+//
+// Archives hold neither claims nor the times of grants. From level 5 on, a restored cluster therefore
+// grants no agent with a concurrency limit for [RestoreGrace], and no agent with a rate for one
+// interval of that rate. Both times move the heads of lanes, as a rate does. If a hold is extended,
+// heads that are already on the timeline stay there until a [Claim] moves them.
+//
 // # Keys
 //
 // All keys begin with [table.PrefixDueIndex]. "queue" is "ns 0 prefix 0 topic 0", and "limit" is

@@ -26,6 +26,8 @@ type limit struct {
 	// namespace, prefix and key identify the limit. They are not stored in the record's value;
 	// see [limitKey].
 	namespace, prefix, key string
+	// hold is the effect of a restore on the limit. It is not stored either.
+	hold hold
 	// running counts the claimed agents that have this limit key.
 	running uint64
 	// next is the earliest time at which the rate limit allows another claim.
@@ -82,9 +84,9 @@ func (l *limit) allows(b bounds) int64 {
 	case b.concurrency != 0 && l.running >= b.concurrency:
 		return never
 	case b.interval != 0:
-		return l.next
+		return max(l.next, l.hold.end(b))
 	}
-	return 0
+	return l.hold.end(b)
 }
 
 // limitKey returns the storage key of a limit's record. A rate outlasts the agents that used it, so
@@ -106,8 +108,12 @@ func digest(text string) string {
 }
 
 func (x Index) limit(namespace string, e *entry) (*limit, error) {
-	l := &limit{namespace: namespace, prefix: e.prefix, key: e.limit}
-	_, err := x.load(limitKey(namespace, e.prefix, e.limit), l)
+	h, err := x.holdOf(namespace, e.prefix)
+	if err != nil {
+		return nil, err
+	}
+	l := &limit{namespace: namespace, prefix: e.prefix, key: e.limit, hold: h}
+	_, err = x.load(limitKey(namespace, e.prefix, e.limit), l)
 	return l, err
 }
 

@@ -113,7 +113,7 @@ func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) 
 	}
 	out.Sleeping, out.Due = q.timers-woken, q.ready+woken-out.Limited
 	first, err := x.first(of.key(familyTimeline), q.front, now)
-	if first.time != never {
+	if first.time != never && out.Due > 0 {
 		out.OldestWait = time.Duration(now - first.time)
 	}
 	return out, err
@@ -123,6 +123,10 @@ func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) 
 // limit. woken gives, for each limit key, the number of agents whose wake time has passed since
 // they were indexed.
 func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited uint64, err error) {
+	h, err := x.holdOf(of.Namespace, of.Prefix)
+	if err != nil {
+		return 0, err
+	}
 	list, left := limitsOf(of.Namespace, of.Prefix), maxCounted
 	byDigest := make(map[string]uint64, len(woken))
 	for key, count := range woken {
@@ -133,6 +137,7 @@ func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited 
 		if err != nil || len(key) == len(list) {
 			return false, damaged(key)
 		}
+		l.hold = h
 		if i := l.laneOf(of.Topic); i >= 0 && l.allows(l.lanes[i].bounds) > now {
 			limited += l.lanes[i].ready + byDigest[string(key[len(list):])]
 		}
@@ -161,7 +166,7 @@ func (x Index) Overdue(since time.Time, limit int) (found []Backlog, err error) 
 		if q.running > 0 {
 			isBusy[ID{Namespace: of.Namespace, Prefix: of.Prefix}] = true
 		}
-		first, err := x.first(of.key(familyTimeline), q.front, since.UnixNano())
+		first, err := x.firstAllowed(of, q, since.UnixNano())
 		if first.time != never && len(found) < limit {
 			found = append(found, Backlog{ID: of, Oldest: hawser.AgentID{Namespace: of.Namespace, Name: first.name}, Since: table.Unix(first.time)})
 		}
@@ -171,5 +176,24 @@ func (x Index) Overdue(since time.Time, limit int) (found []Backlog, err error) 
 	for i := range found {
 		found[i].IsBusy = isBusy[ID{Namespace: found[i].Namespace, Prefix: found[i].Prefix}]
 	}
+	return found, err
+}
+
+// firstAllowed returns the first agent of a queue that is due by the time until. It skips up to
+// [MaxClaims] agents that were put on the timeline before their hold was extended.
+func (x Index) firstAllowed(of ID, q *queueRecord, until int64) (slot, error) {
+	h, err := x.holdOf(of.Namespace, of.Prefix)
+	if err != nil {
+		return slot{time: never}, err
+	}
+	found, left := slot{time: never}, MaxClaims
+	err = x.scanList(of.key(familyTimeline), q.front, until, func(s slot, _ []byte) (bool, error) {
+		e, err := x.entry(hawser.AgentID{Namespace: of.Namespace, Name: s.name})
+		if s.time = max(s.time, h.end(e.bounds)); s.time <= until {
+			found = s
+		}
+		left--
+		return found.time == never && left > 0, err
+	})
 	return found, err
 }

@@ -40,6 +40,9 @@ type State struct {
 	// Restored is the cluster time at which a full restore ended, or 0 if there was none. It is stored
 	// from [Level5] on.
 	Restored int64
+	// Continued is the cluster time at which a restored cluster began to continue another cluster,
+	// or 0. It is stored from [Level5] on.
+	Continued int64
 }
 
 // Fields implements [Record]. The format and level come first in every format, so that an old
@@ -63,7 +66,7 @@ func (s *State) Fields(f *Fields) {
 // optionalFields codes the fields after Continues. Fields that are zero are omitted from the end, so
 // a state that does not use them has the same bytes as in earlier releases.
 func (s *State) optionalFields(f *Fields) {
-	hasLevel5 := func() bool { return s.Restored != 0 }
+	hasLevel5 := func() bool { return s.Restored != 0 || s.Continued != 0 }
 	hasLevel4 := func() bool { return s.Served != 0 || hasLevel5() }
 	if !f.More(s.Limits != 0 || hasLevel4()) {
 		return
@@ -72,7 +75,7 @@ func (s *State) optionalFields(f *Fields) {
 	if f.More(hasLevel4()) {
 		f.Uint(&s.Served)
 		if f.More(hasLevel5()) {
-			f.Int(&s.Restored)
+			f.Int(&s.Restored, &s.Continued)
 			f.Check(hasLevel5())
 		}
 		f.Check(hasLevel4())

@@ -180,6 +180,32 @@ func TestDispatcher_Retries(t *testing.T) {
 	})
 }
 
+// After a restore, a waiting call gets a limited agent when the grace period ends. The extension of
+// that period costs one log entry.
+func TestDispatcher_WakesWhenTheGraceEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLeader(t)
+		l.apply(&history.ImportStart{Archive: hawser.Hash{1}})
+		l.apply(&history.ImportEnd{Archive: hawser.Hash{1}})
+		l.apply(&history.Save{
+			Agent: hawser.AgentID{Namespace: chat.Namespace, Name: "chat/a"}, SHA256: sha256.Sum256(nil), Content: record.EncodeKeyframe(nil),
+			Labels: map[string]string{hawser.LabelQueue: chat.Name, hawser.LabelWake: "0", hawser.LabelLimit: "k", hawser.LabelConcurrency: "1"},
+		})
+		waiting := l.ask(t.Context(), l.request())
+		time.Sleep(10 * time.Second)
+		l.apply(&fsm.Continue{Cluster: [16]byte{2}})
+		began := time.Now()
+		before, _ := l.machine.Applied()
+		o := <-waiting
+		if late := time.Since(began) - queue.RestoreGrace; len(o.Claims) != 1 || late < 0 || late > 10*time.Millisecond {
+			t.Errorf("%s after the grace period, the call got %+v", late, o)
+		}
+		if after, _ := l.machine.Applied(); after != before+2 {
+			t.Errorf("the extension and the claim took %d log entries", after-before)
+		}
+	})
+}
+
 func TestDispatcher_EndsCallsWithTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLeader(t)
