@@ -153,10 +153,17 @@ func (w *writeTimes) proposed(queued, took time.Duration) {
 type timedMachine struct {
 	*fsm.Machine
 	times *writeTimes
+	// onApply is [Tuning.OnApply].
+	onApply func(index, term uint64, data []byte)
 }
 
 // Apply implements consensus.Machine.
 func (m timedMachine) Apply(entries []fsm.Entry) ([]fsm.Applied, error) {
+	for _, e := range entries {
+		if m.onApply != nil && e.Kind == fsm.EntryCommand {
+			m.onApply(e.Index, e.Term, e.Data)
+		}
+	}
 	start := time.Now()
 	applied, err := m.Machine.Apply(entries)
 	took := time.Since(start)

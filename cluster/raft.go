@@ -250,7 +250,7 @@ func (n *Node) openRaft() (*consensus.Replica, error) {
 
 func (n *Node) raftConfig() consensus.Config {
 	return consensus.Config{
-		ID: n.id, Dir: n.dir.Path(), FS: n.dir.FS(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes}, Keys: n.keys,
+		ID: n.id, Dir: n.dir.Path(), FS: n.dir.FS(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes, n.cfg.Tuning.OnApply}, Keys: n.keys,
 		Logger: n.componentLog("raft"), Halt: n.halt, Timeouts: n.cfg.Tuning.Raft, Retention: n.retention(),
 		OnApplied:       n.onApplied,
 		OnAppend:        n.writes.appended,
