@@ -75,7 +75,7 @@ const countTime = 5 * time.Second
 
 func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start func(ExportStart) error, items func([][]byte) error, opts []ReadOption) error {
 	o := showOptions(opts)
-	req.Read, req.Access, req.Since, req.Extended = o.proto(), o.access, o.since, true
+	req.Read, req.Access, req.Since, req.Imported, req.Extended = o.proto(), o.access, o.since, o.imported, true
 	key := req.GetNamespace() + "/" + req.GetPrefix()
 	cl := c.readAnywhere("export", key)
 	cl.workTime = countTime
@@ -121,11 +121,17 @@ type ImportStart struct {
 	Agents, Versions uint64
 	// Work is set if the items include the agents' pending work.
 	Work bool
+	// Hold leaves the import unfinished, so that the caller can check it with [OfImport] before the
+	// cluster serves clients. To complete the import, call Import again without Hold and without items.
+	Hold bool
 }
 
 // Imported counts the agents and versions that an import created.
 type Imported struct {
 	Agents, Versions uint64
+	// Held is set if the import is unfinished because of [ImportStart].Hold. It is not set if an earlier
+	// call has completed the import, or if the leader runs a release before 0.4.0.
+	Held bool
 }
 
 // Import fills an empty cluster with the encoded items of an archive, in order. An item must not be
@@ -174,7 +180,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 			Msg: "the import is incomplete; retry with the same archive", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 		}
 	}
-	return Imported{Agents: resp.GetAgents(), Versions: resp.GetVersions()}, nil
+	return Imported{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Held: resp.GetHeld()}, nil
 }
 
 // Continue declares this cluster the replacement of another cluster, whose id is given as 32 hex
@@ -233,7 +239,7 @@ func (i *importStream) run(start ImportStart, items iter.Seq2[[]byte, error]) (*
 		batch, size = batch[:0], 0
 	}
 	i.ended = true
-	end := &hawserv1.ImportEnd{Agents: start.Agents, Versions: start.Versions}
+	end := &hawserv1.ImportEnd{Agents: start.Agents, Versions: start.Versions, Hold: start.Hold}
 	if err := i.send(&hawserv1.ImportRequest{Items: batch, End: end}); err != nil {
 		return nil, err
 	}

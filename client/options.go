@@ -107,6 +107,7 @@ type readOptions struct {
 	lastCopy    bool
 	access      bool
 	since       []byte // the position after which an export starts
+	imported    []byte // the hash of the archive whose unfinished import an export reads
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
 	limit       int    // 0 means no limit
@@ -286,6 +287,12 @@ func WithAccess() ReadOption {
 // knows the position, it sends a full export; see the field Incremental. Other reads ignore the option.
 func ChangesSince(position []byte) ReadOption {
 	return readOption(func(o *readOptions) { o.access, o.since = true, position })
+}
+
+// OfImport makes a [Client.ExportAll] read the data of an unfinished import of the given archive; see
+// [ImportStart].Hold. Other reads ignore it.
+func OfImport(archive hawser.Hash) ReadOption {
+	return readOption(func(o *readOptions) { o.imported = archive[:] })
 }
 
 // MinRevision is like [Stale], but the node waits until it has applied the given revision. Pass the

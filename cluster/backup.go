@@ -89,20 +89,25 @@ func (b Backup) check(ctx context.Context) error {
 	return nil
 }
 
+// backupKey returns the source of the key that encrypts the backups.
+func (c Config) backupKey() encryption.Source {
+	if c.Backup.EncryptionKeyFile != "" {
+		return encryption.Source{File: c.Backup.EncryptionKeyFile}
+	}
+	return c.encryptionKey()
+}
+
 // startBackup starts the backup schedule if a destination is configured.
 func (n *Node) startBackup() {
 	cfg := n.cfg.Backup
 	if cfg.To == nil {
 		return
 	}
-	key := n.cfg.encryptionKey()
-	if cfg.EncryptionKeyFile != "" {
-		key = encryption.Source{File: cfg.EncryptionKeyFile}
-	}
 	n.backups = backup.Start(backup.Config{
-		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: key.Read,
+		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: n.backupRank, Write: n.writeArchive, Secrets: n.cfg.backupKey().Read,
 		Cluster: func() string { return backupstore.ClusterOf(n.machine.Info().ClusterID) }, Logger: n.componentLog("backup"),
 		Now: n.leaderTime, Unchanged: n.unchangedSince, Purges: n.purges, Rest: flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait,
+		Continues:   func() [16]byte { return n.machine.Info().Continues },
 		Incremental: cfg.IncrementalEvery, Unsaved: n.unsavedSince, WriteIncrement: n.writeIncrement,
 	})
 }
@@ -129,6 +134,13 @@ func (n *Node) backupLag() time.Duration {
 		return 0
 	}
 	return n.backups.Lag()
+}
+
+// recheckBackupKey calls [backup.Schedule.KeyChanged], unless the node is still starting.
+func (n *Node) recheckBackupKey() {
+	if n.built.Load() {
+		n.backups.KeyChanged()
+	}
 }
 
 // FlushBackups starts the scheduled backups that are due, and an increment of the latest changes. It

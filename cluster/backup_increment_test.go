@@ -76,7 +76,11 @@ func (b *backedUp) await(what string) (newest backupstore.File) {
 	b.t.Helper()
 	checked, failure := "", errors.New("there is no backup")
 	b.Eventually(what, func() error {
-		if newest, _ = backupstore.Newest(b.t.Context(), b.place, b.list(), time.Time{}, nil); newest.Name != checked {
+		choice, err := backupstore.Choose(b.t.Context(), b.place, backupstore.Query{})
+		if err != nil {
+			return err
+		}
+		if newest = choice.File; newest.Name != checked {
 			var n uint64
 			if n, failure = b.versionsIn(b.t.Context(), newest); failure == nil && n != b.saves {
 				failure = fmt.Errorf("%s has %d of %d versions", newest.Name, n, b.saves)

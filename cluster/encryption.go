@@ -26,6 +26,10 @@ const (
 	encryptRetryInterval = 10 * time.Second
 )
 
+// keyChanged is the log message for a new key. Even a node without a schedule cannot know which archives
+// use the previous key.
+const keyChanged = "the encryption key has changed; keep the previous key as long as you keep backups that it encrypts"
+
 // encrypter reloads the operator's key, and encrypts the files that do not use the newest key.
 type encrypter struct {
 	node   *Node
@@ -66,7 +70,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	} else if changed, err := keys.Use(secrets); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 	} else if changed {
-		log.Info("the encryption key has changed", "key", keys.SecretID())
+		log.Info(keyChanged, "key", keys.SecretID())
 	}
 	// Mark the directory as encrypted, or earlier versions would treat its files as damaged.
 	if err := n.dir.Node().Update(func(s *datadir.State) error { s.Encrypt(); return nil }); err != nil {
@@ -114,6 +118,7 @@ func (e *encrypter) reload(ctx context.Context) (changed bool, err error) {
 	}
 	if changed, err = e.node.keys.Use(secrets); changed {
 		e.rescan()
+		e.node.recheckBackupKey()
 	}
 	return changed, err
 }
@@ -125,7 +130,7 @@ func (e *encrypter) logReload(changed bool, err error) {
 	case err != nil:
 		log.Warn("failed to reload the encryption key; keeping the current key", "key", e.node.keys.SecretID(), "error", err)
 	case changed:
-		log.Info("the encryption key has changed; the previous key is no longer needed", "key", e.node.keys.SecretID())
+		log.Info(keyChanged, "key", e.node.keys.SecretID())
 	}
 }
 

@@ -25,14 +25,14 @@ const maxResponseAge = 5 * time.Second
 // snapshot collects the node state from which package monitor detects conditions, such as a slow
 // disk.
 func (n *Node) snapshot() *monitor.Snapshot {
-	conns := n.connections.Stats()
+	conns, backups := n.connections.Stats(), n.backups.Status()
 	s := &monitor.Snapshot{
 		Node: n.id, Version: n.cfg.Version, Leads: n.Leads(), Leader: n.replica.Leader(),
 		Voters: len(n.replica.voters()), Wanted: n.cfg.Voters,
 		Disk: fromRaft(n.replica, (*consensus.Replica).Disk), LogBytes: fromRaft(n.replica, (*consensus.Replica).Stats).LogBytes,
 		StorageFull: n.storageFull.Load(), Diverged: n.digests.Held(), Scrub: n.scrubber.Stats(),
-		BackupAhead:   n.backups.Status().Ahead,
-		BackupOverdue: n.backups.Overdue(), Unpurged: n.backups.Status().Unpurged, ClientsFull: conns.Full, MaxClients: conns.Max,
+		BackupAhead: backups.Ahead, BackupForked: backups.Forked, BackupWrongKey: backups.WrongKey,
+		BackupOverdue: n.backups.Overdue(), Unpurged: backups.Unpurged, ClientsFull: conns.Full, MaxClients: conns.Max,
 	}
 	if last, known := n.lastSpace.Load().(space); known {
 		s.FreeBytes, s.MinFreeBytes = last.free, n.disks.minFree(last.total)

@@ -74,6 +74,7 @@ func (n *Node) Reload() {
 	if n.encryption != nil {
 		n.encryption.requestReload()
 	}
+	n.recheckBackupKey()
 	select {
 	case n.secret.reloadNow <- struct{}{}:
 	default: // a reload is already pending

@@ -62,7 +62,7 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	if a.summary, err = parseSummary(payload, a.trailer.summary); err != nil {
 		return nil, err
 	}
-	a.header.Continues, a.header.Position = a.summary.continues, a.summary.position
+	a.header.Continues, a.header.Position, a.header.AccessWithheld = a.summary.continues, a.summary.position, a.summary.isAccessWithheld
 	if a.work = a.trailer.summary - a.summary.WorkBytes; a.work < a.trailer.index || a.summary.WorkBytes > 0 && !a.header.Work {
 		return nil, corruptAt(a.trailer.summary, "the size of the work items in the summary is out of range")
 	}

@@ -53,6 +53,9 @@ type Header struct {
 	// Access indicates that the archive also holds tokens and rules; see [Archive.Access]. It
 	// requires Work and an empty Namespace.
 	Access bool
+	// AccessWithheld indicates that the cluster had tokens or rules, and that the archive omits them
+	// because its writer was not an administrator. Releases up to 0.3.0 did not record this.
+	AccessWithheld bool
 	// Continues is the ID of the cluster that this cluster replaced, or zero if there is none or it
 	// is unknown.
 	Continues [16]byte
@@ -117,6 +120,15 @@ func (h Header) flags() (flags uint16) {
 		flags |= flagAccess
 	}
 	return flags
+}
+
+// StateTime returns a cluster time at which the cluster had the state that the archive holds. It is
+// later than CreatedAt if the cluster changed while the backup was starting.
+func (h Header) StateTime() time.Time {
+	if changed := time.Unix(0, h.Position.Time).UTC(); h.Position.Offset > 0 && changed.After(h.CreatedAt) {
+		return changed
+	}
+	return h.CreatedAt
 }
 
 // Whole reports whether the archive covers all namespaces.

@@ -32,10 +32,15 @@ type Summary struct {
 	// Tokens and Rules count the items of [Access].
 	Tokens, Rules uint64
 
-	// continues and position hold the [Header] fields Continues and Position. The file stores them
-	// in the summary, because older readers skip unknown fields there.
-	continues [16]byte
-	position  Position
+	lateHeader
+}
+
+// lateHeader holds the fields of [Header] that the file stores in the summary, because older readers
+// skip unknown fields there.
+type lateHeader struct {
+	continues        [16]byte
+	position         Position
+	isAccessWithheld bool
 }
 
 // numbers maps each tag to its counter in the summary. Tags are stored, so existing tags must never
@@ -58,7 +63,8 @@ const (
 	tagContinues    = 23 // the 16-byte cluster ID uses this tag and the next one
 	tagOffset       = 25
 	tagOffsetTime   = 26
-	tagLast         = 26
+	tagWithheld     = 27
+	tagLast         = 27
 )
 
 func encodeSummary(s Summary) []byte {
@@ -83,6 +89,10 @@ func encodeSummary(s Summary) []byte {
 			value = s.position.Offset
 		case tagOffsetTime:
 			value = uint64(s.position.Time)
+		case tagWithheld:
+			if s.isAccessWithheld {
+				value = 1
+			}
 		default:
 			value = *numbers[tag]
 		}
@@ -123,6 +133,8 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 			f.Uint(&s.position.Offset)
 		case tagOffsetTime:
 			f.Int63(&s.position.Time)
+		case tagWithheld:
+			s.isAccessWithheld = f.uvarint() != 0
 		default:
 			value := f.uvarint()
 			if field := numbers[tag]; field != nil {

@@ -328,7 +328,7 @@ func (v *verifier) compareSummary() {
 	stated, counted := v.shared.archive.summary, v.counted
 	counted.BadVersions = v.report.KnownBad
 	counted.Locks, counted.Leases, counted.WorkBytes = stated.Locks, stated.Leases, stated.WorkBytes
-	counted.continues, counted.position = stated.continues, stated.position
+	counted.lateHeader = stated.lateHeader
 	if !v.shared.archive.header.Work {
 		counted.Transactions = stated.Transactions
 	}

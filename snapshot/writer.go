@@ -46,7 +46,7 @@ type Writer struct {
 // buffer w, which receives frames of up to 1 MiB. Errors match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, deps: newDependencyTracker(), header: h, trailer: trailer{format: h.format()}}
-	x.summary.continues, x.summary.position = h.Continues, h.Position
+	x.summary.lateHeader = lateHeader{h.Continues, h.Position, h.AccessWithheld}
 	b := encodeHeader(h)
 	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work || h.Position.Time < 0 {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "archive", Msg: "invalid header", Err: err}

@@ -24,5 +24,9 @@
 // while a full archive is being written. Two nodes may write at once, because a restore accepts
 // increments that overlap. A node requests a full archive if it cannot continue the newest chain.
 //
+// A location has one key. A node with a new key writes an archive at once. A node whose key was replaced
+// writes only if the other nodes fail, and a node without a key never writes beside encrypted archives.
+// A node also reports if the location's history has forked.
+//
 // A Schedule owns one goroutine, and a second one for increments.
 package backup

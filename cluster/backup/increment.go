@@ -20,6 +20,10 @@ import (
 // pollsPerIncrement is the number of checks for a due increment in one interval.
 const pollsPerIncrement = 10
 
+// minIdleListInterval is the min time between two listings while no increment is due. They find the
+// files of other clusters.
+const minIdleListInterval = 10 * time.Second
+
 // CreateIncrement stores an increment with the given header. fill writes its contents.
 type CreateIncrement func(h increment.Header, fill func(io.Writer) error) error
 
@@ -31,9 +35,12 @@ type incrementWriter struct {
 	// change log position dueAfter.
 	due      time.Time
 	dueAfter snapshot.Position
-	// requested is when the node last requested a full archive.
-	requested time.Time
-	uploads   uploads
+	// listed is when the node last listed the location.
+	listed time.Time
+	// noticedKey and noticedFile identify the last change of key and the last file of another cluster
+	// that were reported to the goroutine that writes archives.
+	noticedKey, noticedFile string
+	uploads                 uploads
 }
 
 func (s *Schedule) runIncrements(ctx context.Context) {
@@ -55,7 +62,7 @@ func (s *Schedule) runIncrements(ctx context.Context) {
 }
 
 // pollIncrements writes an increment if one is due and it is this node's turn. It lists the backup
-// location only if the last known backup is old and lacks changes.
+// location if the last known backup is old and lacks changes, and otherwise once per interval.
 func (s *Schedule) pollIncrements(ctx context.Context) error {
 	w := &s.increments
 	before, able := s.cfg.Turn()
@@ -63,7 +70,9 @@ func (s *Schedule) pollIncrements(ctx context.Context) error {
 	tip, now, isHurried := s.tip, time.Now().Add(s.skew), s.isHurried
 	s.mu.Unlock()
 	if isDue, err := s.isIncrementDue(tip, now, isHurried); err != nil || !isDue || !able {
-		w.due = time.Time{}
+		if w.due = (time.Time{}); able && tip.Base.Name != "" && time.Since(w.listed) >= max(s.cfg.Incremental, minIdleListInterval) {
+			_, _ = s.listSince(ctx, tip.ListFrom()) // ignore an error, because no backup is due
+		}
 		return err
 	}
 	l, now, err := s.listChain(ctx, tip)
@@ -105,16 +114,26 @@ func (s *Schedule) isIncrementDue(tip backupstore.Tip, now time.Time, isHurried 
 // listChain lists the backup files starting with the archive on which known is based, or all files
 // if that archive is gone. It also reads the cluster's clock.
 func (s *Schedule) listChain(ctx context.Context, known backupstore.Tip) (l backupstore.Listing, now time.Time, err error) {
-	if l, err = backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), known.ListFrom()); err != nil {
+	if l, err = s.listSince(ctx, known.ListFrom()); err != nil {
 		return l, now, err
 	}
 	if now, err = s.cfg.Now(ctx); err != nil {
 		return l, now, fmt.Errorf("get the cluster time from the leader: %w", err)
 	}
 	if _, past := backupstore.SplitAt(l.Archives, now); len(past) == 0 && known.Base.Name != "" {
-		l, err = backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), time.Time{})
+		l, err = s.listSince(ctx, time.Time{})
 	}
 	return l, now, err
+}
+
+// listSince lists the cluster's files, and may omit those dated before since.
+func (s *Schedule) listSince(ctx context.Context, since time.Time) (backupstore.Listing, error) {
+	s.increments.listed = time.Now()
+	l, err := backupstore.ListAll(ctx, s.cfg.To, "", since)
+	if err == nil {
+		s.noticeForeign(l)
+	}
+	return l.Of(s.cfg.Cluster()), err
 }
 
 // findTip finds and records the last file of the newest backup chain in l. A chain is an archive
@@ -136,29 +155,35 @@ func (s *Schedule) findTip(ctx context.Context, l backupstore.Listing, now time.
 // writeIncrement writes an increment that continues the newest backup file, tip. If that file
 // cannot be continued, writeIncrement requests a full archive instead.
 func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at time.Time) error {
-	if tip.Position.Offset == 0 {
-		s.requestArchive(tip, "there is no archive that increments can continue")
+	isLocked := errors.Is(tip.Unreadable, encryption.ErrLocked)
+	if tip.Position.Offset == 0 && !isLocked {
+		s.requestArchive(tip.Base, "there is no archive that increments can continue")
 		return s.extendBridge(ctx, at)
 	}
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
 		return err
 	}
-	if !tip.HasKey(secrets) {
-		s.requestArchive(tip, "the encryption key has changed")
+	if isLocked || !tip.HasKey(secrets) {
+		if err := s.noticeKey(tip, secrets); err != nil {
+			return err
+		}
+	}
+	if isLocked {
+		return s.extendBridge(ctx, at)
 	}
 	if tip.Length >= backupstore.LongChain {
-		s.requestArchive(tip, "the chain is long")
+		s.requestArchive(tip.Base, "the chain is long")
 	}
 	if tip.Length >= backupstore.MaxChain {
 		return fmt.Errorf("%d increments follow %s, which is the limit; the next full archive starts a new chain", tip.Length, tip.Base.Name)
 	}
-	end, err := s.writeAfter(ctx, tip.Position, at, secrets)
+	end, err := s.writeAfter(ctx, tip.Position, at, tip.Secrets(secrets))
 	if err != nil {
 		return err
 	}
 	if end.Offset == 0 {
-		s.requestArchive(tip, "the node no longer knows the changes since the last backup")
+		s.requestArchive(tip.Base, "the node no longer knows the changes since the last backup")
 		return s.extendBridge(ctx, at)
 	}
 	l, now, err := s.listChain(ctx, tip)
@@ -193,26 +218,4 @@ func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at t
 	defer s.mu.Unlock()
 	s.status.Increments++
 	return end, nil
-}
-
-// requestArchive makes a new full archive due, because increments cannot continue the backup chain
-// that ends at tip. The request lapses if a newer archive exists by the next poll.
-func (s *Schedule) requestArchive(tip backupstore.Tip, reason string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.replace != tip.Base.Name {
-		s.cfg.Logger.Info("a full archive is due early", "to", s.cfg.To.String(), "reason", reason)
-	} else if time.Since(s.increments.requested) < s.cfg.Incremental {
-		return
-	}
-	s.replace, s.isSettled, s.increments.requested = tip.Base.Name, false, time.Now()
-	signal(s.wake)
-}
-
-// mustReplace reports whether a new archive is needed because increments cannot continue the
-// archive newest.
-func (s *Schedule) mustReplace(newest backupstore.File) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.replace != "" && s.replace == newest.Name
 }

@@ -12,8 +12,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
@@ -28,7 +30,7 @@ const (
 	minPollsPerInterval = 20
 )
 
-// Config configures a [Schedule]. All fields are required except Keep, and those for increments.
+// Config configures a [Schedule]. All fields are required except Keep, Continues, and those for increments.
 type Config struct {
 	To backupstore.Place
 	// Every is the time between the starts of two archives. Keep is the retention time of archives;
@@ -45,6 +47,8 @@ type Config struct {
 	WriteIncrement func(ctx context.Context, since snapshot.Position, at time.Time, create CreateIncrement) error
 	// Cluster returns the part of the archive names that identifies the cluster.
 	Cluster func() string
+	// Continues returns the ID of the cluster that this cluster has replaced, or zero.
+	Continues func() [16]byte
 	// Turn returns how many members get the chance to write a due backup before this node does. It
 	// also reports whether this node can write a backup now.
 	Turn func() (before int, able bool)
@@ -73,6 +77,9 @@ type Status struct {
 	Current time.Time
 	// Ahead describes the archives dated in the future. It is empty if there are none.
 	Ahead string
+	// Forked describes the histories in the location if there are several. WrongKey describes the
+	// problem if the node lacks the location's key. Each is empty if nothing is wrong.
+	Forked, WrongKey string
 	// Took is the time that this node took to write its last archive.
 	Took time.Duration
 	// Written and Failed count this node's archives and failures since it started.
@@ -107,6 +114,12 @@ type Schedule struct {
 	positions                 map[string]snapshot.Position
 	uploads, incrementUploads uploads
 	round                     purgeRound
+	// key is the last comparison of the node's key with the location's key. isKeyStale is set if the
+	// node's key may have changed since.
+	key        backupstore.KeyCheck
+	isKeyStale atomic.Bool
+	// answered is the first file of the last cluster that has claimed to replace this cluster.
+	answered string
 	// hasClockSkew is set if the node's clock differed from the cluster's clock at the last poll.
 	hasClockSkew bool
 	// wake starts the next poll early.
@@ -122,8 +135,10 @@ type Schedule struct {
 	// continue it. skew is the cluster's time minus the node's time.
 	tip  backupstore.Tip
 	skew time.Duration
-	// replace is the name of an archive that increments cannot continue, so that a new one is due.
-	replace string
+	// replace is the name of an archive that a new archive must follow early. requested is when that was
+	// last requested.
+	replace   string
+	requested time.Time
 	// bridge holds the position in the change log from which increments continue while this node is
 	// still writing an archive.
 	bridge bridge
@@ -138,6 +153,7 @@ type Schedule struct {
 func Start(cfg Config) *Schedule {
 	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
 	s.positions, s.wake, s.increments.wake = map[string]snapshot.Position{}, make(chan struct{}, 1), make(chan struct{}, 1)
+	s.isKeyStale.Store(true)
 	s.tasks.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			more, err := s.poll(ctx)
@@ -249,6 +265,8 @@ func (s *Schedule) recordNewest(newest backupstore.File, now time.Time, isCurren
 type listing struct {
 	// now is the cluster's time.
 	now time.Time
+	// all holds the files of all clusters. The other lists hold only this cluster's files.
+	all backupstore.Listing
 	// complete lists all finished archives, newest first. past omits those dated in the future.
 	complete, past []backupstore.File
 	// increments lists the finished increments, newest first.
@@ -281,9 +299,15 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 	if growing {
 		s.changed = time.Now()
 	}
+	if err := s.checkLocation(ctx, l); err != nil {
+		return false, err
+	}
 	isCurrent, err := s.checkDue(ctx, l)
 	if err != nil || growing {
 		return false, err
+	}
+	if s.key.Match == backupstore.KeyReplaced {
+		before += replacedKeyDelay
 	}
 	wait := time.Duration(2*before) * s.pollInterval()
 	if !s.due.IsZero() && time.Since(s.due) >= wait {
@@ -304,6 +328,21 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 	return s.purgeNextArchive(ctx, l, isCurrent)
 }
 
+// checkLocation checks that the location has this node's key, and one history.
+func (s *Schedule) checkLocation(ctx context.Context, l listing) error {
+	if err := s.refreshKey(ctx, l); err != nil {
+		return err
+	}
+	if s.key.Match == backupstore.KeyNew && s.key.Archive == l.newest() {
+		s.requestArchive(l.newest(), "the encryption key has changed; keep the previous key until the earlier backups have expired")
+	}
+	s.checkContinues(l)
+	if err := s.checkHistory(ctx, l); err != nil && ctx.Err() == nil { // the files of other clusters must not stop this cluster's backups
+		s.cfg.Logger.Warn("cannot check whether the history of the backups has forked", "to", s.cfg.To.String(), "error", err)
+	}
+	return nil
+}
+
 // pollOffline records the newest archive while the node cannot reach the cluster. It does not decide
 // whether an archive is due or too old.
 func (s *Schedule) pollOffline(ctx context.Context) error {
@@ -318,10 +357,10 @@ func (s *Schedule) pollOffline(ctx context.Context) error {
 
 // list lists the backup location and reads the cluster's clock.
 func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstore.File, err error) {
-	all, err := backupstore.ListAll(ctx, s.cfg.To, s.cfg.Cluster(), time.Time{})
-	if err != nil {
+	if l.all, err = backupstore.ListAll(ctx, s.cfg.To, "", time.Time{}); err != nil {
 		return l, nil, err
 	}
+	all := l.all.Of(s.cfg.Cluster())
 	l.complete, l.increments = all.Archives, all.Increments
 	if l.now, err = s.cfg.Now(ctx); err != nil {
 		return l, nil, fmt.Errorf("get the cluster time from the leader: %w", err)
@@ -371,6 +410,9 @@ func (s *Schedule) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if s.key.Match == backupstore.KeyMissing {
+		return s.key.Err()
+	}
 	at, err := s.cfg.Now(ctx) // read the time again, because verifying an archive during the poll may have taken long
 	if err != nil {
 		return err
@@ -391,9 +433,11 @@ func (s *Schedule) write(ctx context.Context) error {
 		return fmt.Errorf("%s: the new archive %s was not found", s.cfg.To, name)
 	}
 	made := l.complete[i]
-	if err := s.check(ctx, made, secrets, false); err != nil {
+	if err := s.check(ctx, made, secrets, false); errors.Is(err, hawser.ErrCorrupt) {
 		// Remove the file. Otherwise it would count as a recent archive and delay the next one.
 		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
+	} else if err != nil {
+		return fmt.Errorf("check the new archive: %w", err) // keep the archive, because a failed read does not show damage
 	}
 	s.recordNewest(made, l.now, false)
 	s.recordWrite(took)

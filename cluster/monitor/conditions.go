@@ -120,6 +120,20 @@ var conditions = []rule{
 		More:    "reference/backup.md#wrong-clocks",
 	}, false, backupAhead},
 	{condition.Kind{
+		Name:    "backup-forked",
+		Help:    "Several clusters write backups of the same data to one location, as after the rehearsal of a restore.",
+		Follows: "Restores and drills fail unless they name a cluster.",
+		Do:      "hawser backup list --backup-to PLACE   # stop the other cluster, and move its files elsewhere\nhawser backup drill --backup-to PLACE --from-cluster ID",
+		More:    "reference/backup.md#one-history",
+	}, false, backupForked},
+	{condition.Kind{
+		Name:    "backup-key",
+		Help:    "A node does not have the key of the newest archive.",
+		Follows: "The node writes no increments. Without any key, it writes no archives either.",
+		Do:      "hawser backup list --backup-to PLACE   # shows the key; give it to every node",
+		More:    "reference/backup.md#one-key",
+	}, false, backupKey},
+	{condition.Kind{
 		Name:    "purge-behind",
 		Help:    "Archives still contain agents that were purged.",
 		Follows: "A restore from one of these archives brings the agents back.",

@@ -32,6 +32,14 @@ func (s *Snapshot) finding(format string, args ...any) []condition.Finding {
 	return []condition.Finding{{Node: s.Node, Text: fmt.Sprintf(format, args...)}}
 }
 
+// findingIf returns a finding with the given text, or none if the text is empty.
+func (s *Snapshot) findingIf(text string) []condition.Finding {
+	if text == "" {
+		return nil
+	}
+	return s.finding("%s", text)
+}
+
 func diskSlow(s *Snapshot) []condition.Finding {
 	switch {
 	case s.Disk.Slowest == 0: // nothing was written recently
@@ -151,26 +159,11 @@ func logLong(s *Snapshot) []condition.Finding {
 	return s.finding("its log has %d MiB, kept for a member that is behind: bring that member back, or remove it", s.LogBytes>>20)
 }
 
-func backupOld(s *Snapshot) []condition.Finding {
-	if s.BackupOverdue == "" {
-		return nil
-	}
-	return s.finding("%s", s.BackupOverdue)
-}
-
-func backupAhead(s *Snapshot) []condition.Finding {
-	if s.BackupAhead == "" {
-		return nil
-	}
-	return s.finding("%s", s.BackupAhead)
-}
-
-func purgeBehind(s *Snapshot) []condition.Finding {
-	if s.Unpurged == "" {
-		return nil
-	}
-	return s.finding("%s", s.Unpurged)
-}
+func backupOld(s *Snapshot) []condition.Finding    { return s.findingIf(s.BackupOverdue) }
+func backupAhead(s *Snapshot) []condition.Finding  { return s.findingIf(s.BackupAhead) }
+func backupForked(s *Snapshot) []condition.Finding { return s.findingIf(s.BackupForked) }
+func backupKey(s *Snapshot) []condition.Finding    { return s.findingIf(s.BackupWrongKey) }
+func purgeBehind(s *Snapshot) []condition.Finding  { return s.findingIf(s.Unpurged) }
 
 func encryptionBehind(s *Snapshot) []condition.Finding {
 	if s.UnencryptedBytes == 0 {

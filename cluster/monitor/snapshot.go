@@ -69,6 +69,10 @@ type Snapshot struct {
 	BackupOverdue string
 	// BackupAhead describes the archives that are dated in the future.
 	BackupAhead string
+	// BackupForked describes the histories in the backup location if there are several.
+	BackupForked string
+	// BackupWrongKey describes the problem if the node lacks the key of the backup location.
+	BackupWrongKey string
 	// Unpurged explains why archives still contain purged agents.
 	Unpurged string
 

@@ -46,7 +46,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	}
 	defer release()
 	ctx := stream.Context()
-	b, from, end, err := s.exportView(ctx, r.GetRead())
+	b, from, end, err := s.exportView(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -335,8 +335,12 @@ type LastCopy struct {
 }
 
 // exportView returns the state to export. The caller must call end.
-func (s *Service) exportView(ctx context.Context, o *hawserv1.ReadOptions) (b *Backend, from LastCopy, end func(), err error) {
-	if o.GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY {
+func (s *Service) exportView(ctx context.Context, r *hawserv1.ExportRequest) (b *Backend, from LastCopy, end func(), err error) {
+	if len(r.GetImported()) > 0 {
+		b, view, err := s.importView(ctx, r.GetImported())
+		return b, LastCopy{View: view}, func() { closeView(view) }, err
+	}
+	if o := r.GetRead(); o.GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY {
 		b, view, err := s.view(ctx, o)
 		return b, LastCopy{View: view}, func() { closeView(view) }, err
 	}

@@ -4,6 +4,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -86,10 +87,13 @@ func (r *importer) restore(ctx context.Context, all [][]byte) error {
 	return nil
 }
 
-// end completes the import.
+// end completes the import, unless the caller wants to check it first.
 func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.ImportResponse, error) {
 	if err := r.b.restoreAccess(ctx, r.access); err != nil {
 		return nil, notExecutedError(err)
+	}
+	if info := r.b.Machine.Info(); end.GetHold() && info.Importing {
+		return &hawserv1.ImportResponse{Header: r.b.header(info, info.Revision), Agents: end.GetAgents(), Versions: end.GetVersions(), Held: true}, nil
 	}
 	result, err := r.b.submitWithRetry(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
 	switch {
@@ -101,6 +105,31 @@ func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.
 	return &hawserv1.ImportResponse{
 		Header: r.b.header(r.b.Machine.Info(), result.Revision), Agents: end.GetAgents(), Versions: end.GetVersions(),
 	}, nil
+}
+
+// importView returns a view that shows the items of the unfinished import of an archive.
+func (s *Service) importView(ctx context.Context, archive []byte) (*Backend, *fsm.View, error) {
+	b, err := s.ready()
+	if err == nil {
+		err = b.linearizable(ctx)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return nil, nil, err
+	}
+	progress, isThere, err := view.Import()
+	if err == nil && (!isThere || progress.Done || !bytes.Equal(progress.Archive[:], archive)) {
+		err = hawser.Errorf(hawser.CodeRefused, "export", "", "archive %x is not being restored; another command has completed or replaced that restore", archive)
+	}
+	if err != nil {
+		closeView(view)
+		return nil, nil, err
+	}
+	view.State.Importing = false // changes only this view, which would otherwise reject every read
+	return b, view, nil
 }
 
 // abortTimeout limits the time to abort a failed import.

@@ -16,7 +16,7 @@ import (
 
 // isWhole reports whether r requests all committed data of the cluster.
 func isWhole(r *hawserv1.ExportRequest) bool {
-	return r.GetNamespace() == "" && r.GetWork() && r.GetAccess() && r.GetRead().GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY
+	return r.GetNamespace() == "" && len(r.GetImported()) == 0 && r.GetWork() && r.GetAccess() && r.GetRead().GetConsistency() != hawserv1.Consistency_CONSISTENCY_LAST_COPY
 }
 
 // exportIncrement sends an increment if r requests one, and reports whether it did. It sends nothing

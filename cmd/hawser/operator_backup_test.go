@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -67,7 +68,7 @@ func (f *testCluster) archiveChanges(t *testing.T, dir string, times int) {
 func (f *testCluster) awaitLevel(t *testing.T) {
 	t.Helper()
 	f.await(t, "the new cluster has the newest feature level", func() bool {
-		return decode[cmdutil.StatusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= snapshotcmd.ClockLevel
+		return decode[cmdutil.StatusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= backupclient.ClockLevel
 	})
 }
 

@@ -10,4 +10,7 @@
 // Increments contain the changes since an earlier backup. A full archive and the increments after it
 // form a chain. [FindTip] finds the point at which the next increment starts, and [OpenChain] opens
 // the state at an increment as an archive.
+//
+// A location has one history and one key. A reader calls [Choose], which refuses to choose between
+// histories. A writer calls [CheckKey] before it writes an archive.
 package backupstore

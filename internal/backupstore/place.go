@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -92,6 +93,28 @@ func List(ctx context.Context, p Place, cluster string) (complete, unfinished []
 type Listing struct {
 	Archives, Unfinished             []File
 	Increments, UnfinishedIncrements []File
+}
+
+// Of returns the files of one cluster.
+func (l Listing) Of(cluster string) Listing {
+	of := func(files []File) []File {
+		return slices.DeleteFunc(slices.Clone(files), func(f File) bool { return f.Cluster != cluster })
+	}
+	return Listing{of(l.Archives), of(l.Unfinished), of(l.Increments), of(l.UnfinishedIncrements)}
+}
+
+// Complete returns the complete archives and increments, newest first.
+func (l Listing) Complete() []File {
+	return slices.SortedFunc(slices.Values(slices.Concat(l.Archives, l.Increments)), NewestFirst)
+}
+
+// Clusters returns the sorted clusters that have a complete file.
+func (l Listing) Clusters() []string {
+	clusters := map[string]bool{}
+	for _, f := range slices.Concat(l.Archives, l.Increments) {
+		clusters[f.Cluster] = true
+	}
+	return slices.Sorted(maps.Keys(clusters))
 }
 
 // SinceLister is a [Place] that can omit old files from a listing, which makes the listing cheaper.

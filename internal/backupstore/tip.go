@@ -41,12 +41,14 @@ type Tip struct {
 }
 
 // HasKey reports whether the full archive is encrypted as [Write] would encrypt it with secrets.
-func (t Tip) HasKey(secrets encryption.Secrets) bool {
-	if len(secrets) == 0 {
-		return t.key == ""
-	}
-	return t.key == secrets[0].ID()
-}
+func (t Tip) HasKey(secrets encryption.Secrets) bool { return t.key == secrets.WriteKey() }
+
+// Secrets returns secrets in the order for writing the next increment. An increment uses the key of
+// its archive if secrets has that key, so that one key restores the whole chain.
+func (t Tip) Secrets(secrets encryption.Secrets) encryption.Secrets { return secrets.Prefer(t.key) }
+
+// Header returns the header of the full archive, which is zero if the archive cannot be read.
+func (t Tip) Header() snapshot.Header { return t.header }
 
 // ListFrom returns the date of the oldest file that can belong to the backup chain that ends at t.
 // A listing may omit older files.

@@ -44,7 +44,10 @@ type ExportRequest struct {
 	Since []byte `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	// Set if the caller can read the items of archive format 4. Otherwise an export with such an item
 	// fails.
-	Extended      bool `protobuf:"varint,7,opt,name=extended,proto3" json:"extended,omitempty"`
+	Extended bool `protobuf:"varint,7,opt,name=extended,proto3" json:"extended,omitempty"`
+	// Export the items of the unfinished import of the archive with this SHA-256; see
+	// ImportEnd.hold.
+	Imported      []byte `protobuf:"bytes,8,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -126,6 +129,13 @@ func (x *ExportRequest) GetExtended() bool {
 		return x.Extended
 	}
 	return false
+}
+
+func (x *ExportRequest) GetImported() []byte {
+	if x != nil {
+		return x.Imported
+	}
+	return nil
 }
 
 type ExportResponse struct {
@@ -406,9 +416,13 @@ func (x *ImportStart) GetWork() bool {
 }
 
 type ImportEnd struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agents        uint64                 `protobuf:"varint,1,opt,name=agents,proto3" json:"agents,omitempty"`
-	Versions      uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Agents   uint64                 `protobuf:"varint,1,opt,name=agents,proto3" json:"agents,omitempty"`
+	Versions uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
+	// Store the items but leave the import unfinished, so that the caller can export and check them
+	// before the cluster serves clients. A later call without items and without hold completes the
+	// import. Nodes before 0.4.0 ignore it.
+	Hold          bool `protobuf:"varint,3,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -457,11 +471,20 @@ func (x *ImportEnd) GetVersions() uint64 {
 	return 0
 }
 
+func (x *ImportEnd) GetHold() bool {
+	if x != nil {
+		return x.Hold
+	}
+	return false
+}
+
 type ImportResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Agents        uint64                 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
-	Versions      uint64                 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Agents   uint64                 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
+	Versions uint64                 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
+	// Set if the import is unfinished because of ImportEnd.hold.
+	Held          bool `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -515,6 +538,13 @@ func (x *ImportResponse) GetVersions() uint64 {
 		return x.Versions
 	}
 	return 0
+}
+
+func (x *ImportResponse) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type ContinueRequest struct {
@@ -610,7 +640,7 @@ var File_hawser_v1_archive_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xcf\x01\n" +
+	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xeb\x01\n" +
 	"\rExportRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
@@ -618,7 +648,8 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\x04work\x18\x04 \x01(\bR\x04work\x12\x16\n" +
 	"\x06access\x18\x05 \x01(\bR\x06access\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\fR\x05since\x12\x1a\n" +
-	"\bextended\x18\a \x01(\bR\bextended\"\xe0\x02\n" +
+	"\bextended\x18\a \x01(\bR\bextended\x12\x1a\n" +
+	"\bimported\x18\b \x01(\fR\bimported\"\xe0\x02\n" +
 	"\x0eExportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x14\n" +
@@ -643,14 +674,16 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x12\n" +
-	"\x04work\x18\x04 \x01(\bR\x04work\"?\n" +
+	"\x04work\x18\x04 \x01(\bR\x04work\"S\n" +
 	"\tImportEnd\x12\x16\n" +
 	"\x06agents\x18\x01 \x01(\x04R\x06agents\x12\x1a\n" +
-	"\bversions\x18\x02 \x01(\x04R\bversions\"o\n" +
+	"\bversions\x18\x02 \x01(\x04R\bversions\x12\x12\n" +
+	"\x04hold\x18\x03 \x01(\bR\x04hold\"\x83\x01\n" +
 	"\x0eImportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x1a\n" +
-	"\bversions\x18\x03 \x01(\x04R\bversions\"0\n" +
+	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x12\n" +
+	"\x04held\x18\x04 \x01(\bR\x04held\"0\n" +
 	"\x0fContinueRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\fR\tclusterId\"=\n" +

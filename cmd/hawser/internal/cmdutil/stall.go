@@ -6,67 +6,15 @@ package cmdutil
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
-	"time"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
 )
-
-// errStalled is the cancellation cause for a stalled stream.
-var errStalled = errors.New("the stream has stalled")
-
-// StallTimer cancels a context if an operation makes no progress for too long.
-type StallTimer struct {
-	limit  time.Duration
-	timer  *time.Timer
-	cancel context.CancelCauseFunc
-	paused atomic.Bool
-}
-
-// WithStallTimeout returns a context and a running timer that cancels the context after limit without
-// progress.
-func WithStallTimeout(ctx context.Context, limit time.Duration) (context.Context, *StallTimer) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, &StallTimer{limit: limit, cancel: cancel, timer: time.AfterFunc(limit, func() {
-		cancel(fmt.Errorf("%w: no progress for %s", errStalled, limit))
-	})}
-}
-
-// Reset records progress and restarts the timer.
-func (w *StallTimer) Reset() { w.timer.Reset(w.limit) }
-
-// pause stops the timer until resume is called.
-func (w *StallTimer) pause() {
-	w.paused.Store(true)
-	w.timer.Stop()
-}
-
-// resume restarts the timer if it is paused.
-func (w *StallTimer) resume() {
-	if w.paused.Swap(false) {
-		w.timer.Reset(w.limit)
-	}
-}
-
-// Stop stops the timer and cancels the context.
-func (w *StallTimer) Stop() {
-	w.timer.Stop()
-	w.cancel(nil)
-}
-
-// WrapStalled wraps err in an unavailable error if a [StallTimer] canceled ctx. Otherwise it returns
-// err unchanged.
-func WrapStalled(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); errors.Is(cause, errStalled) {
-		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "stream", Err: errors.Join(cause, err)}
-	}
-	return err
-}
 
 // OnlineStreaming is like [Online] for a command with a long response. See [WithStreamingClient].
 func OnlineStreaming(do Action) cli.ActionFunc {
@@ -82,7 +30,7 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	if err != nil {
 		return err
 	}
-	ctx, timer := WithStallTimeout(c.Context, c.Duration(FlagTimeout))
+	ctx, timer := stall.WithTimeout(c.Context, c.Duration(FlagTimeout))
 	defer timer.Stop()
 	a := &responseMonitor{timer: timer}
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(a.unary), grpc.WithChainStreamInterceptor(a.stream))
@@ -92,7 +40,7 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 	}
 	defer func() { _ = conn.Close() }()
 	if err = f(ctx, conn); err != nil {
-		err = WrapStalled(ctx, err)
+		err = stall.Wrap(ctx, err)
 	}
 	late := errors.Is(err, hawser.ErrUnavailable) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, context.DeadlineExceeded)
 	if late && a.received.Load() && !hasNodeReason(err) {
@@ -103,21 +51,21 @@ func WithStreamingClient(c *cli.Context, f func(context.Context, *client.Client)
 
 // responseMonitor is a gRPC interceptor that runs a stall timer while a call waits for a message.
 type responseMonitor struct {
-	timer    *StallTimer
+	timer    *stall.Timer
 	received atomic.Bool
 }
 
 func (a *responseMonitor) record(err error) {
 	if err == nil {
 		a.received.Store(true)
-		a.timer.pause()
+		a.timer.Pause()
 	}
 }
 
 func (a *responseMonitor) unary(
 	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
-	a.timer.resume()
+	a.timer.Resume()
 	err := invoke(ctx, method, req, reply, conn, opts...)
 	a.record(err)
 	return err
@@ -126,7 +74,7 @@ func (a *responseMonitor) unary(
 func (a *responseMonitor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	a.timer.resume()
+	a.timer.Resume()
 	s, err := open(ctx, desc, conn, method, opts...)
 	return monitoredStream{s, a}, err
 }
@@ -139,7 +87,7 @@ type monitoredStream struct {
 
 // RecvMsg implements grpc.ClientStream.
 func (s monitoredStream) RecvMsg(m any) error {
-	s.monitor.timer.resume()
+	s.monitor.timer.Resume()
 	err := s.ClientStream.RecvMsg(m)
 	s.monitor.record(err)
 	return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
@@ -89,7 +90,7 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 // checkBucket checks the archives in a bucket by their names, which contain the time and the
 // cluster ID.
 func (e *report) checkBucket(ctx context.Context, address string, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, snapshotcmd.DefaultStallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, backupclient.DefaultStall)
 	defer cancel()
 	place, err := s3.New(address, os.Getenv)
 	var complete []backupstore.File

@@ -44,6 +44,7 @@ const (
 	flagTraceTo         = "trace-to"
 	flagWebhookFile     = "webhook-file"
 	flagBackupKeep      = "backup-keep"
+	flagBackupKeyFile   = "backup-encryption-key-file"
 	flagConfig          = "config"
 	flagCheck           = "check"
 )
@@ -86,6 +87,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: cmdutil.FlagBackupEvery, Value: defaultBackupEvery, Usage: "`TIME` between archives, such as 6h or 1d"},
 		&cli.StringFlag{Name: cmdutil.FlagBackupIncrementalEvery, Value: "0", Usage: "`TIME` between increments, which contain only the changes, such as 1m; 0 writes none"},
 		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, except the three newest intact ones; 0 keeps all"},
+		&cli.StringFlag{Name: flagBackupKeyFile, Usage: "`FILE` with the key that encrypts the backups, identical on all nodes", DefaultText: "the key of the node's disk"},
 		&cli.StringFlag{Name: flagWebhookFile, Usage: "`FILE` with a webhook URL, such as Slack's, to which the leader posts questions and other alerts"},
 		&cli.StringFlag{Name: flagLogLevel, Value: "info", Usage: "`LEVEL` of the log on stderr: debug, info, warn, error, or a file that contains the level"},
 		&cli.StringFlag{Name: flagLogFormat, Value: "text", Usage: "log `FORMAT`: text or json"},

@@ -20,6 +20,8 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // StopTimeout limits a graceful stop: transferring leadership, finishing calls in flight, and
@@ -102,6 +104,10 @@ func readServerFlags(env *cmdutil.Env, c *cli.Context, level *logLevel) (cfg clu
 	cfg.HTTPHosts, badHost = httpHostsFromFlag(c)
 	origins, badOrigin = OriginsFromFlag(c)
 	cfg.Backup, errs = backupConfig(c.String)
+	cfg.Backup.EncryptionKeyFile = config.ExpandHome(c.String(flagBackupKeyFile))
+	if _, err := (encryption.Source{File: cfg.Backup.EncryptionKeyFile}).Read(c.Context); err != nil {
+		errs = append(errs, fmt.Errorf("--%s: %w", flagBackupKeyFile, err))
+	}
 	resources, badResources := resourcesFromFlags(c)
 	cfg.Resources, errs = resources, append(errs, badResources...)
 	errs = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, errs...)

@@ -10,11 +10,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
@@ -29,9 +32,7 @@ func TestBackup_AwaitingRestore(t *testing.T) {
 			c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 				cfg.AwaitArchive, cfg.Backup = awaits, cluster.Backup{To: store, Every: time.Second}
 			}))
-			env := &cmdutil.Env{Stdout: io.Discard, Stderr: io.Discard}
-			job := saveJob{stall: time.Minute, bar: env.NewProgressBar("saving")}
-			_, err := job.runTo(t.Context(), c.Client(), backupstore.Directory(t.TempDir()))
+			_, err := backupclient.Backup(t.Context(), c.Client(), backupstore.Directory(t.TempDir()), backupclient.BackupOptions{})
 			if (err != nil) != awaits || awaits && !strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive) {
 				t.Errorf("awaits %v: backup now: %v", awaits, err)
 			}
@@ -44,7 +45,7 @@ func TestBackup_AwaitingRestore(t *testing.T) {
 }
 
 // The drill skips a newer empty archive of another cluster, and reports that.
-func TestChooseArchive_SkipsEmpty(t *testing.T) {
+func TestChoose_SkipsEmpty(t *testing.T) {
 	store := backupstore.Directory(t.TempDir())
 	write := func(id byte, revision hawser.Revision, age time.Duration) string {
 		h := snapshot.Header{ClusterID: [16]byte{id}, Generation: 1, Revision: revision, CreatedAt: time.Now().Add(-age)}
@@ -60,7 +61,7 @@ func TestChooseArchive_SkipsEmpty(t *testing.T) {
 	}
 	full, empty := write(1, 42, time.Hour), write(2, 0, time.Minute)
 	var stderr bytes.Buffer
-	got, err := chooseArchive(t.Context(), &cmdutil.Env{Stderr: &stderr}, store, "", nil)
+	got, err := backupReader{env: &cmdutil.Env{Stderr: &stderr}, c: &cli.Context{Context: t.Context()}}.choose(store)
 	if err != nil || got.Name != full || !strings.Contains(stderr.String(), empty) {
 		t.Errorf("chose %s, %v; stderr %q", got.Name, err, stderr.String())
 	}

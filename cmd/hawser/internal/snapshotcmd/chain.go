@@ -6,10 +6,10 @@ package snapshotcmd
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -20,25 +20,32 @@ import (
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/internal/increment"
-	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-const flagUntil = "until"
+const flagUntil, flagFromCluster = "until", "from-cluster"
 
 // chainHelp describes the forms of the argument FILE.
 const chainHelp = `FILE may also be an increment, or the directory or bucket of the backups, which selects
-the newest backup. The command then applies the increments to their full archive in $TMPDIR.`
+the newest backup. The command then needs space for the increments in $TMPDIR. If the
+location has several histories, choose one with --from-cluster.`
 
 // chainFlags returns the flags of a command that reads an archive, possibly with its increments.
 // The parameter of is the name of the command's argument, for use in the help text.
 func chainFlags(of string) []cli.Flag {
-	return append([]cli.Flag{untilFlag("in the location of " + of + ", use")}, cmdutil.ArchiveKeyFlags()...)
+	return append([]cli.Flag{untilFlag("in the location of " + of + ", use"), fromClusterFlag("in the location of " + of + ", use")}, cmdutil.ArchiveKeyFlags()...)
 }
 
 func untilFlag(usage string) cli.Flag {
 	return &cli.StringFlag{Name: flagUntil, Usage: usage + " the newest backup up to `TIME`, such as 14:05, 2026-12-20T14:05:00Z or 90m"}
 }
+
+func fromClusterFlag(usage string) cli.Flag {
+	return &cli.StringFlag{Name: flagFromCluster, Usage: usage + " the backups of the cluster with this `ID`, as \"hawser backup list\" shows it"}
+}
+
+// clusterID matches a cluster ID, and the short form that the names of backups use.
+var clusterID = regexp.MustCompile(`^(?i:[0-9a-f]{8}|[0-9a-f]{32})$`)
 
 // untilFromFlag returns the time in --until, or zero if the flag is not set. A time without a fraction
 // includes its whole second, so that a date from "backup list" selects that backup.
@@ -55,11 +62,10 @@ func untilFromFlag(c *cli.Context) (time.Time, error) {
 
 // backupReader opens archives, and chains that consist of a full archive and its increments.
 type backupReader struct {
-	env     *cmdutil.Env
-	c       *cli.Context
-	secrets encryption.Secrets
-	// until selects the newest backup up to that time, unless it is zero.
-	until time.Time
+	env *cmdutil.Env
+	c   *cli.Context
+	// query selects the backup of a location.
+	query backupstore.Query
 	// agents selects the agents that are read when increments are applied to an archive. It has no
 	// effect on an archive that is opened without increments.
 	agents increment.Selection
@@ -67,44 +73,122 @@ type backupReader struct {
 
 func newBackupReader(env *cmdutil.Env, c *cli.Context, agents increment.Selection) (r backupReader, err error) {
 	r = backupReader{env: env, c: c, agents: agents}
-	if r.until, err = untilFromFlag(c); err != nil {
+	if r.query.Cluster = strings.TrimSpace(c.String(flagFromCluster)); c.IsSet(flagFromCluster) && !clusterID.MatchString(r.query.Cluster) {
+		return r, cmdutil.UsageErrorf("--%s %q: expected 8 or 32 hex digits, as in the column CLUSTER of \"hawser backup list\"", flagFromCluster, r.query.Cluster)
+	}
+	if r.query.Until, err = untilFromFlag(c); err != nil {
 		return r, err
 	}
-	r.secrets, err = cmdutil.ReadKeys(c)
+	r.query.Secrets, err = cmdutil.ReadKeys(c)
 	return r, err
 }
 
-// open opens the archive, increment or backup location at path. The returned function closes it.
-func (r backupReader) open(path string) (*snapshot.Archive, func(), error) {
+func (r backupReader) notef(format string, args ...any) {
+	cmdutil.Notef(r.env.Stderr, "hawser: "+format+"\n", args...)
+}
+
+// opened is an open archive or chain. The caller must call close.
+type opened struct {
+	*snapshot.Archive
+	close func()
+	// store and file identify the backup, and are zero for a file outside a backup location. later holds
+	// the cluster's later backups, newest first.
+	store backupstore.Place
+	file  backupstore.File
+	later []backupstore.File
+}
+
+// open opens the archive, increment or backup location at path.
+func (r backupReader) open(path string) (o opened, err error) {
 	store, f, err := locate(r.c, path)
 	switch {
 	case err != nil:
-		return nil, nil, err
-	case store == nil && !r.until.IsZero():
-		return nil, nil, cmdutil.UsageErrorf("--%s cannot be used with %s: specify the directory or bucket of the backups, or a file that \"hawser backup list\" shows", flagUntil, path)
+		return o, err
+	case store == nil && (!r.query.Until.IsZero() || r.query.Cluster != ""):
+		return o, cmdutil.UsageErrorf("--%s and --%s cannot be used with %s: specify the directory or bucket of the backups, or a file that \"hawser backup list\" shows",
+			flagUntil, flagFromCluster, path)
 	case store == nil:
-		return OpenArchive(r.c.Context, path, r.secrets)
-	case f.Name != "" && r.until.IsZero() && !f.IsIncrement():
-		return OpenArchive(r.c.Context, path, r.secrets)
-	case f.Name == "" || !r.until.IsZero():
-		if f, err = r.newest(store, f.Cluster); errors.Is(err, errNoArchive) {
-			return nil, nil, cmdutil.WithHint(err, "specify an archive file, or the directory or bucket to which the cluster writes its backups")
-		}
-		if err != nil {
-			return nil, nil, cmdutil.WithHint(err, "\"hawser backup list\" shows the backups; you can specify any one of them as the file")
-		}
-		cmdutil.Notef(r.env.Stderr, "hawser: using %s, the backup of %s\n", f.Name, cmdutil.FormatTime(f.At))
+		o.Archive, o.close, err = OpenArchive(r.c.Context, path, r.query.Secrets)
+		return o, err
+	case f.Name == "":
+		return r.openNewest(store)
+	case r.query.Cluster != "" && !strings.HasPrefix(strings.ToLower(r.query.Cluster), f.Cluster):
+		return o, cmdutil.UsageErrorf("%s is a backup of cluster %s, not of --%s %s", f.Name, f.Cluster, flagFromCluster, r.query.Cluster)
+	case !r.query.Until.IsZero():
+		r.query.Cluster = f.Cluster
+		return r.openNewest(store)
 	}
-	return r.openFile(store, f)
+	if o, err = r.openFile(store, f); err == nil {
+		r.noteLater(&o)
+	}
+	return o, err
+}
+
+// openNewest opens the backup that r.query selects.
+func (r backupReader) openNewest(store backupstore.Place) (opened, error) {
+	f, err := r.choose(store)
+	if err != nil {
+		return opened{}, err
+	}
+	r.notef("using %s, the backup of %s", f.Name, cmdutil.FormatTime(f.At))
+	o, err := r.openFile(store, f)
+	if err == nil && !r.query.Until.IsZero() {
+		r.noteLater(&o)
+	}
+	return o, err
+}
+
+// choose returns the backup that r.query selects, and notes the backups of other clusters.
+func (r backupReader) choose(store backupstore.Place) (backupstore.File, error) {
+	choice, err := backupstore.Choose(r.c.Context, store, r.query)
+	if _, isFork := errors.AsType[*backupstore.ForkError](err); isFork {
+		return choice.File, cmdutil.UsageErrorf("%v; choose one with --%s ID, or specify its last file", err, flagFromCluster)
+	}
+	if errors.Is(err, backupstore.ErrNoBackup) {
+		return choice.File, cmdutil.WithHint(err, "specify an archive file, or the directory or bucket to which the cluster writes its backups")
+	}
+	if err != nil {
+		return choice.File, cmdutil.WithHint(err, "\"hawser backup list\" shows the backups; you can specify any one of them as the file")
+	}
+	for _, f := range choice.Ignored {
+		r.notef("ignoring the empty archive %s", f.Name)
+	}
+	if choice.ReplacedBy != "" {
+		r.notef("cluster %s has replaced cluster %s, which wrote this backup", choice.ReplacedBy, choice.Cluster)
+	} else if choice.Replaces != "" && r.query.Cluster == "" {
+		r.notef("cluster %s has replaced cluster %s; --%s %[2]s selects the backups of the replaced cluster", choice.Cluster, choice.Replaces, flagFromCluster)
+	}
+	return choice.File, nil
+}
+
+// noteLater finds and reports the backups that are later than o.
+func (r backupReader) noteLater(o *opened) {
+	later, successors, err := backupstore.LeftOut(r.c.Context, o.store, backupstore.Backup{File: o.file, Header: o.Header()}, r.query.Secrets)
+	if err != nil {
+		r.notef("there may be later backups than %s, but the location cannot be read: %v", o.file.Name, err)
+	}
+	if o.later = later; len(later) > 0 {
+		advice := "specify " + o.store.String() + " to get the newest"
+		if !r.query.Until.IsZero() {
+			advice = "they are after --" + flagUntil
+		}
+		r.notef("this is the state of %s, without %s up to %s (%s); %s",
+			cmdutil.FormatTime(o.Header().StateTime()), cmdutil.Plural(len(later), "later backup"), cmdutil.FormatTime(later[0].At), later[0].Name, advice)
+	}
+	for _, cluster := range successors {
+		if !strings.HasPrefix(r.query.Except, cluster) {
+			r.notef("the later backups of cluster %s, which was restored from this cluster, are left out", cluster)
+		}
+	}
 }
 
 // openFile opens an archive or an increment of a backup location.
-func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (*snapshot.Archive, func(), error) {
+func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (opened, error) {
 	if !f.IsIncrement() {
-		a, done, err := backupstore.Open(r.c.Context, store, f.Name, r.secrets)
-		return a, func() { _ = done() }, err
+		a, done, err := backupstore.Open(r.c.Context, store, f.Name, r.query.Secrets)
+		return opened{Archive: a, close: func() { _ = done() }, store: store, file: f}, err
 	}
-	chain, err := backupstore.OpenChain(r.c.Context, store, f, r.secrets, r.agents)
+	chain, err := backupstore.OpenChain(r.c.Context, store, f, r.query.Secrets, r.agents)
 	if broken, ok := errors.AsType[*backupstore.BrokenChainError](err); ok {
 		address := addressOf(store, broken.LastGood)
 		if strings.HasPrefix(address, s3.Scheme) {
@@ -114,38 +198,16 @@ func (r backupReader) openFile(store backupstore.Place, f backupstore.File) (*sn
 			"if the cluster is running, \"hawser backup now\" starts a new chain", address)
 	}
 	if err != nil {
-		return nil, nil, err
+		return opened{}, err
 	}
-	cmdutil.Notef(r.env.Stderr, "hawser: applied %s to %s\n", cmdutil.Plural(len(chain.Files)-1, "increment"), chain.Files[0].Name)
-	return chain.Archive, func() { _ = chain.Close() }, nil
+	r.notef("applied %s to %s", cmdutil.Plural(len(chain.Files)-1, "increment"), chain.Files[0].Name)
+	return opened{Archive: chain.Archive, close: func() { _ = chain.Close() }, store: store, file: f}, nil
 }
 
 // addressOf returns the path or the bucket address of the backup f in store. A bucket address omits
 // its parameters.
 func addressOf(store backupstore.Place, f backupstore.File) string {
 	return strings.TrimSuffix(store.String(), "/") + "/" + f.Name
-}
-
-// newest returns the newest archive or increment of a cluster that is not later than r.until. The
-// argument cluster is a cluster ID, or "" if the store has archives of only one cluster; see
-// chooseArchive.
-func (r backupReader) newest(store backupstore.Place, cluster string) (backupstore.File, error) {
-	archive, err := chooseArchive(r.c.Context, r.env, store, cluster, r.secrets)
-	if err != nil {
-		return archive, err
-	}
-	l, err := backupstore.ListAll(r.c.Context, store, archive.Cluster, time.Time{})
-	if err != nil {
-		return archive, err
-	}
-	if r.until.IsZero() {
-		l.Archives = []backupstore.File{archive}
-	}
-	f, ok := backupstore.Newest(r.c.Context, store, l, r.until, r.secrets)
-	if !ok {
-		return f, fmt.Errorf("%s contains no backup of cluster %s from before %s", store, archive.Cluster, cmdutil.FormatTime(r.until))
-	}
-	return f, nil
 }
 
 // locate returns the backup directory or bucket that path names, or that contains the file at path.

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -33,35 +34,46 @@ Examples:
 				return err
 			}
 			first := r
-			first.until = time.Time{}
-			from, closeFrom, err := first.open(c.Args().Get(0))
+			first.query.Until, first.query.Cluster = time.Time{}, ""
+			from, err := first.open(c.Args().Get(0))
 			if err != nil {
 				return err
 			}
-			defer closeFrom()
-			to, closeTo, err := r.open(c.Args().Get(1))
+			defer from.close()
+			to, err := r.open(c.Args().Get(1))
 			if err != nil {
 				return err
 			}
-			defer closeTo()
+			defer to.close()
+			noteSameCluster(r, from, to)
 			counts := map[string]uint64{}
 			if cmdutil.WantsJSON(c) {
 				err = cmdutil.StreamListField(env, struct {
 					From string `json:"from"`
 					To   string `json:"to"`
-				}{c.Args().Get(0), c.Args().Get(1)}, "changes", snapshot.Diff(from, to), func(change snapshot.Change) ChangeView {
+				}{c.Args().Get(0), c.Args().Get(1)}, "changes", snapshot.Diff(from.Archive, to.Archive), func(change snapshot.Change) ChangeView {
 					v := viewChange(change)
 					counts[v.Change]++
 					return v
 				})
 			} else {
-				err = printDiff(env, snapshot.Diff(from, to), counts)
+				err = printDiff(env, snapshot.Diff(from.Archive, to.Archive), counts)
 			}
 			if err != nil {
 				return err
 			}
 			return cmdutil.DiffResult(c, len(counts) > 0)
 		},
+	}
+}
+
+// noteSameCluster warns if a backup of a restored cluster is compared with that same cluster. Such a
+// comparison cannot check the restore.
+func noteSameCluster(r backupReader, from, to opened) {
+	h := from.Header()
+	if (from.store != nil || to.store != nil) && h.ClusterID == to.Header().ClusterID && h.Continues != [16]byte{} {
+		r.notef("both sides come from the same cluster, %s; to compare it with the cluster that it replaced, specify a backup of cluster %s",
+			backupstore.ClusterOf(h.ClusterID), backupstore.ClusterOf(h.Continues))
 	}
 }
 

@@ -51,16 +51,15 @@ Examples:
 			if err := cmdutil.CheckOutputPath(file, c.Bool(cmdutil.FlagForce)); err != nil {
 				return err
 			}
-			secrets, err := cmdutil.ReadKeys(c)
+			job, err := newSaveJob(env, c)
 			if err != nil {
 				return err
 			}
-			node, err := recovery.Open(c.Context, disk.OS, c.String(cmdutil.FlagDataDir), filepath.Dir(file), secrets, nil)
+			node, err := recovery.Open(c.Context, disk.OS, c.String(cmdutil.FlagDataDir), filepath.Dir(file), job.Secrets, nil)
 			if err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, node.Close()) }()
-			job := saveJob{path: file, force: c.Bool(cmdutil.FlagForce), stall: stallTimeout(c), secrets: secrets, bar: env.NewProgressBar("saving")}
 			saved, err := job.run(c.Context, stoppedNode{node})
 			if err != nil {
 				return err
@@ -76,9 +75,7 @@ Examples:
 // stoppedNode exports an archive from the data directory of a stopped node.
 type stoppedNode struct{ node *recovery.Node }
 
-var _ exporter = stoppedNode{}
-
-// ExportAll implements exporter.
+// ExportAll implements backupclient.Exporter.
 func (s stoppedNode) ExportAll(
 	ctx context.Context, namespace, prefix string, start func(client.ExportStart) error, items func([][]byte) error, _ ...client.ReadOption,
 ) error {

@@ -4,17 +4,8 @@
 package snapshotcmd
 
 import (
-	"context"
-	"encoding/hex"
-	"errors"
-	"fmt"
-	"iter"
-	"strings"
-	"time"
-
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/snapshot"
@@ -24,8 +15,9 @@ func restoreCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "restore a whole archive into a new cluster, or restore selected agents", ArgsUsage: "FILE",
 		Description: `Without --agent and --prefix, the command restores everything into a new, empty
-cluster. It verifies the whole archive first, and the cluster begins a new generation. To
-resume an interrupted restore, repeat the command.
+cluster. It verifies the whole archive first, and compares the restored data with the
+archive before the cluster serves clients. It prints the time of the restored state, and
+what was left out. To resume an interrupted restore, repeat the command.
 
 The archive's tokens and access rules are added to the cluster. If the old cluster had
 access control enabled, the restore enables it too, and you then need a token.
@@ -102,15 +94,28 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return withArchive(env, c, agents, func(a *snapshot.Archive) error {
-		warnIfEmpty(env, a)
-		return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
-			if isPartial {
-				return restoreAgents(env, c, a, conn)
-			}
-			return restoreAll(env, c, a, conn)
-		})
-	})
+	r, err := newBackupReader(env, c, agents)
+	if err != nil {
+		return err
+	}
+	if !isPartial {
+		r.query.Except = targetCluster(c)
+	}
+	o, err := r.open(c.Args().First())
+	if err != nil {
+		return err
+	}
+	defer o.close()
+	warnIfEmpty(env, o.Archive)
+	return inFile(c.Args().First(), cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
+		if !isPartial {
+			return restoreAll(r, o, conn)
+		}
+		if !c.IsSet(cmdutil.FlagAt) && !c.IsSet(cmdutil.FlagVersion) && len(o.later) == 0 {
+			r.notef("this is the state of %s", cmdutil.FormatTime(o.Header().StateTime()))
+		}
+		return restoreAgents(env, c, o.Archive, conn)
+	}))
 }
 
 // warnIfEmpty prints a warning if a comes from a cluster that had never stored any data. Release
@@ -121,180 +126,9 @@ func warnIfEmpty(env *cmdutil.Env, a *snapshot.Archive) {
 	}
 }
 
-// importer is the subset of client.Client that restores an archive.
-type importer interface {
-	exporter
-	Import(ctx context.Context, start client.ImportStart, items iter.Seq2[[]byte, error]) (client.Imported, error)
-	Continue(ctx context.Context, cluster string) error
-}
-
 const (
 	flagContinues     = "continues"
 	flagWithoutAccess = "without-access"
 	// continuesArchive is the value of --continues that selects the archive's own cluster.
 	continuesArchive = "archive"
 )
-
-// continuedCluster returns the ID of the replaced cluster that --continues selects, or "" if the
-// flag is not set.
-func continuedCluster(c *cli.Context, h snapshot.Header) (string, error) {
-	id := c.String(flagContinues)
-	if id == continuesArchive {
-		id = hex.EncodeToString(h.ClusterID[:])
-	}
-	if b, err := hex.DecodeString(id); err != nil || c.IsSet(flagContinues) && len(b) != len(h.ClusterID) {
-		return "", cmdutil.UsageErrorf("--%s %q: expected a cluster ID (32 hex digits) or %q", flagContinues, id, continuesArchive)
-	}
-	return id, nil
-}
-
-// importedView is the JSON result of a full restore.
-type importedView struct {
-	Agents   uint64 `json:"agents"`
-	Deleted  uint64 `json:"deleted"`
-	Versions uint64 `json:"versions"`
-	// Continues is the ID of the replaced cluster, whose clients switch to the restored cluster.
-	Continues string `json:"continues,omitempty"`
-	DryRun    bool   `json:"dry_run"`
-	// Tokens and Rules are the counts in the archive. Enforced is true if the restore enables
-	// access control.
-	Tokens   int  `json:"tokens"`
-	Rules    int  `json:"rules"`
-	Enforced bool `json:"enforced"`
-}
-
-func restoreAll(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
-	before, err := continuedCluster(c, a.Header())
-	if err != nil {
-		return err
-	}
-	report, err := verifyArchive(c.Context, env, a)
-	if err != nil {
-		return err
-	}
-	if err := report.Err(); err != nil {
-		return cmdutil.WithHint(err, "nothing was restored; \"hawser snapshot verify\" lists the damage\n%s", damagedArchiveAdvice)
-	}
-	view := importedView{Agents: a.Summary().Agents, Deleted: a.Summary().Deleted, Versions: a.Summary().Versions, Continues: before, DryRun: c.Bool(cmdutil.FlagDryRun)}
-	var access snapshot.Access
-	if !c.Bool(flagWithoutAccess) {
-		if access, err = a.Access(); err != nil {
-			return err
-		}
-	}
-	view.Tokens, view.Rules, view.Enforced = len(access.Tokens), len(access.Rules), access.Enforced
-	if view.DryRun {
-		err = checkEmpty(c.Context, conn, stallTimeout(c))
-	} else {
-		err = importArchive(c.Context, env, a, access, conn, stallTimeout(c))
-	}
-	if errors.Is(err, hawser.ErrRefused) {
-		if view.DryRun {
-			cmdutil.Notef(env.Stderr, "hawser: a dry run cannot detect whether the cluster was restored from this same archive; if it was, the real restore succeeds\n")
-		}
-		return cmdutil.WithHint(err, "use --%s, --%s or --%s to restore agents into a cluster that is in use", cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
-	}
-	if errors.Is(err, hawser.ErrUnauthenticated) && access.Enforced {
-		return fmt.Errorf("%w; if an earlier run enabled access control, the restore is complete, and repeating it requires an administrator's token", err)
-	}
-	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {
-		return cmdutil.WithHint(err, "nodes with older versions cannot restore tokens and rules; upgrade the nodes, or add --%s", flagWithoutAccess)
-	}
-	if err != nil {
-		return err
-	}
-	if before != "" && !view.DryRun {
-		if err := conn.Continue(c.Context, before); err != nil {
-			return cmdutil.WithHint(err, "everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", before)
-		}
-	}
-	if access.Enforced && view.DryRun {
-		cmdutil.Notef(env.Stderr, "the restore would enable access control, and you would then need a token; use --%s to prevent this\n", flagWithoutAccess)
-	}
-	if access.Enforced && !view.DryRun { // enable access control last, because it may lock this client out
-		if err := conn.Access().EnforceRestored(c.Context); err != nil {
-			return cmdutil.WithHint(err, "everything was restored, but access control is not enabled yet; repeat the same command")
-		}
-		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+
-			"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
-	}
-	return printImported(env, c, view, a)
-}
-
-func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snapshot.Archive) error {
-	if cmdutil.WantsJSON(c) {
-		return env.WriteJSON(view)
-	}
-	s := a.Summary()
-	s.Tokens, s.Rules = uint64(view.Tokens), uint64(view.Rules)
-	verb := "restored"
-	if view.DryRun {
-		verb = "would restore"
-	}
-	_, err := fmt.Fprintf(env.Stdout, "%s %s with %s\n", verb, agentCount(view.Agents, view.Deleted), contentText(s))
-	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
-		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
-			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
-	}
-	return err
-}
-
-var errStop = errors.New("seen")
-
-// checkEmpty returns an error if the cluster is in use. A dry run calls it to predict whether the
-// cluster would refuse the import.
-func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
-	ctx, timer := cmdutil.WithStallTimeout(ctx, stall)
-	defer timer.Stop()
-	var found client.ExportStart
-	err := conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
-		found = s
-		return errStop
-	}, func([][]byte) error { return errStop })
-	if err != nil && !errors.Is(err, errStop) {
-		return cmdutil.WrapStalled(ctx, err)
-	}
-	if found.Revision == 0 {
-		return nil
-	}
-	return hawser.Errorf(hawser.CodeRefused, "restore", "",
-		"the cluster is in use, with %s, at revision %d; a full restore needs a new cluster that no client has used",
-		cmdutil.Plural(found.Agents, "agent"), found.Revision)
-}
-
-// importArchive sends the tokens and rules in access, followed by all items of the archive.
-func importArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive, access snapshot.Access, conn importer, stall time.Duration) error {
-	ctx, timer := cmdutil.WithStallTimeout(ctx, stall)
-	defer timer.Stop()
-	bar := env.NewProgressBar("restoring")
-	defer bar.Clear()
-	h, s := a.Header(), a.Summary()
-	start := client.ImportStart{
-		Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work,
-	}
-	sent, agents := int64(0), int64(0)
-	_, err := conn.Import(ctx, start, func(yield func([]byte, error) bool) {
-		if access.Each(func(item snapshot.Item) error {
-			if !yield(snapshot.AppendItem(nil, item), nil) {
-				return errStop
-			}
-			return nil
-		}) != nil {
-			return
-		}
-		for item, err := range a.Encoded() {
-			timer.Reset()
-			sent += int64(len(item))
-			if parsed, err := snapshot.ParseItem(item); err == nil {
-				if _, ok := parsed.(*snapshot.Agent); ok {
-					agents++
-				}
-			}
-			bar.Show(agents, int64(s.Agents+s.Deleted), cmdutil.FormatBytes(sent))
-			if !yield(item, err) {
-				return
-			}
-		}
-	})
-	return cmdutil.WrapStalled(ctx, err)
-}

@@ -6,23 +6,16 @@ package snapshotcmd
 import (
 	"context"
 	"fmt"
-	"io"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
-
-// exporter is the subset of client.Client that exports an archive.
-type exporter interface {
-	ExportAll(ctx context.Context, namespace, prefix string, start func(client.ExportStart) error, items func([][]byte) error, opts ...client.ReadOption) error
-}
 
 func saveCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
@@ -55,23 +48,22 @@ Examples:
 			if err := cmdutil.CheckOutputPath(c.Args().First(), c.Bool(cmdutil.FlagForce)); err != nil {
 				return err
 			}
-			job := saveJob{path: c.Args().First(), force: c.Bool(cmdutil.FlagForce), stall: stallTimeout(c), bar: env.NewProgressBar("saving")}
-			var err error
-			if job.secrets, err = cmdutil.ReadKeys(c); err != nil {
+			job, err := newSaveJob(env, c)
+			if err != nil {
 				return err
 			}
 			if c.Bool(cmdutil.FlagStale) {
-				job.reads = []client.ReadOption{client.LastCopy()}
+				job.Reads = []client.ReadOption{client.LastCopy()}
 			}
 			if c.Bool(cmdutil.FlagAllNamespaces) {
 				if c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagNamespace) {
 					return cmdutil.UsageErrorf("--%s cannot be used with --%s or --%s", cmdutil.FlagAllNamespaces, cmdutil.FlagPrefix, cmdutil.FlagNamespace)
 				}
 			} else {
-				if job.prefix, err = hawser.NewPrefix(c.String(cmdutil.FlagPrefix)); err != nil {
+				if job.Prefix, err = hawser.NewPrefix(c.String(cmdutil.FlagPrefix)); err != nil {
 					return err
 				}
-				job.namespace = c.String(cmdutil.FlagNamespace)
+				job.Namespace = c.String(cmdutil.FlagNamespace)
 			}
 			return cmdutil.WithoutTimeout(c, func(conn *client.Client) error {
 				saved, err := job.run(c.Context, conn)
@@ -137,78 +129,46 @@ type SavedView struct {
 	accessWithheld  bool
 }
 
-// saveJob writes one archive.
+// viewSaved returns the JSON form of the file at path, which secrets has encrypted.
+func viewSaved(path string, s backupclient.Saved, secrets encryption.Secrets) SavedView {
+	sum := s.Summary
+	view := SavedView{
+		File: path, Size: s.Size, Generation: uint64(s.Start.Generation), Revision: uint64(s.Start.Revision),
+		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
+		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
+		EncryptionKey: secrets.WriteKey(), Incremental: s.File.IsIncrement(), Unchanged: s.Unchanged,
+		committed: s.Start.Committed, last: s.Start.Last, summary: sum, accessWithheld: s.Start.AccessWithheld,
+	}
+	if !s.Start.Incremental {
+		view.SHA256 = s.SHA256.String()
+	}
+	return view
+}
+
+// saveJob writes one archive to a file.
 type saveJob struct {
-	path, namespace, prefix string
-	force                   bool
-	stall                   time.Duration
-	secrets                 encryption.Secrets // the first key encrypts the archive
-	reads                   []client.ReadOption
-	bar                     *cmdutil.ProgressBar
+	backupclient.SaveOptions
+	path  string
+	force bool
+}
+
+// newSaveJob returns a job that writes all namespaces to the command's first argument.
+func newSaveJob(env *cmdutil.Env, c *cli.Context) (job saveJob, err error) {
+	job = saveJob{path: c.Args().First(), force: c.Bool(cmdutil.FlagForce)}
+	job.Options, err = transferOptions(env, c)
+	return job, err
 }
 
 // run writes the archive to the file at j.path.
-func (j saveJob) run(ctx context.Context, from exporter) (saved SavedView, err error) {
+func (j saveJob) run(ctx context.Context, from backupclient.Exporter) (SavedView, error) {
 	f, err := cmdutil.CreatePartialFile(j.path, j.force)
 	if err != nil {
-		return saved, err
+		return SavedView{}, err
 	}
-	err = backupstore.Encrypt(f, j.secrets, func(out io.Writer) (err error) {
-		saved, err = j.write(ctx, from, out)
-		return err
-	})
+	saved, err := backupclient.Save(ctx, from, f, j.SaveOptions)
 	if err != nil {
 		_ = f.Discard() // report the save's error, not the cleanup's
 		return SavedView{}, fmt.Errorf("save an archive: %w", err)
 	}
-	return saved, f.Commit()
-}
-
-// write writes the unencrypted archive to f, and returns its description.
-func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (SavedView, error) {
-	defer j.bar.Clear()
-	ctx, timer := cmdutil.WithStallTimeout(ctx, j.stall)
-	defer timer.Stop()
-	var w *snapshot.Writer
-	var start client.ExportStart
-	err := from.ExportAll(ctx, j.namespace, j.prefix, func(s client.ExportStart) (err error) {
-		timer.Reset()
-		start = s
-		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
-		h.Position = snapshot.PositionOf(s.Position)
-		copy(h.ClusterID[:], s.Cluster)
-		copy(h.Continues[:], s.Continues)
-		w, err = snapshot.NewWriter(f, h)
-		return err
-	}, func(items [][]byte) error {
-		timer.Reset()
-		for _, item := range items {
-			if err := w.AppendEncoded(item); err != nil {
-				return err
-			}
-		}
-		sum := w.Summary()
-		j.bar.Show(int64(sum.Agents), int64(start.Agents), cmdutil.Plural(sum.Versions, "version")+", "+cmdutil.FormatBytes(w.Size()))
-		return nil
-	}, append([]client.ReadOption{client.WithAccess()}, j.reads...)...)
-	if err == nil && w == nil {
-		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent no data"}
-	}
-	if err != nil {
-		return SavedView{}, cmdutil.WrapStalled(ctx, err)
-	}
-	if err := w.Close(); err != nil {
-		return SavedView{}, err
-	}
-	sum := w.Summary()
-	saved := SavedView{
-		File: j.path, Size: w.Size(), SHA256: w.SHA256().String(), Generation: uint64(start.Generation), Revision: uint64(start.Revision),
-		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
-		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
-		committed: start.Committed, last: start.Last, summary: sum, accessWithheld: start.AccessWithheld,
-	}
-	if len(j.secrets) > 0 {
-		saved.EncryptionKey = j.secrets[0].ID()
-	}
-	return saved, nil
+	return viewSaved(j.path, saved, j.Secrets), f.Commit()
 }

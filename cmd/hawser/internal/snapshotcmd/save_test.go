@@ -23,7 +23,8 @@ func TestSaveJob(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.hawser")
 	from := &fakeCluster{items: cmdtest.Items(cmdtest.Crew...), revision: 9}
-	job := saveJob{path: path, namespace: "default", stall: time.Minute, bar: quietEnv().NewProgressBar("")}
+	job := saveJob{path: path}
+	job.Namespace = "default"
 	for _, force := range []bool{false, true} {
 		job.force = force
 		saved, err := job.run(t.Context(), from)
@@ -66,7 +67,8 @@ func TestSaveJob_InterruptedLeavesNothing(t *testing.T) {
 		if err := os.WriteFile(path, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		job := saveJob{path: path, force: true, stall: 50 * time.Millisecond, bar: quietEnv().NewProgressBar("")}
+		job := saveJob{path: path, force: true}
+		job.Stall = 50 * time.Millisecond
 		_, err := job.run(t.Context(), from)
 		if err == nil {
 			t.Errorf("%s: no error", name)
@@ -95,7 +97,7 @@ func TestSaveJob_Canceled(t *testing.T) {
 		}
 		return nil
 	}}
-	job := saveJob{path: filepath.Join(dir, "a.hawser"), stall: time.Minute, bar: quietEnv().NewProgressBar("")}
+	job := saveJob{path: filepath.Join(dir, "a.hawser")}
 	if _, err := job.run(ctx, from); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}

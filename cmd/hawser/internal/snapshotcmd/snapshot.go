@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -26,9 +25,6 @@ const (
 	flagAs  = "as"
 	flagAll = "all"
 )
-
-// DefaultStallTimeout is the time that a stream may stall if --timeout is not set.
-const DefaultStallTimeout = time.Minute
 
 // Command returns the "hawser snapshot" command.
 func Command(env *cmdutil.Env) *cli.Command {
@@ -84,12 +80,12 @@ func withArchive(env *cmdutil.Env, c *cli.Context, agents increment.Selection, f
 	if err != nil {
 		return err
 	}
-	a, closeFile, err := r.open(c.Args().First())
+	o, err := r.open(c.Args().First())
 	if err != nil {
 		return err
 	}
-	defer closeFile()
-	return inFile(c.Args().First(), f(a))
+	defer o.close()
+	return inFile(c.Args().First(), f(o.Archive))
 }
 
 // inFile adds path to err if err reports a corrupt archive.
@@ -126,12 +122,4 @@ func selection(c *cli.Context, prefix string) (string, string, error) {
 func noAgentsError(namespace, prefix string) error {
 	return cmdutil.WithHint(&hawser.Error{Code: hawser.CodeNotFound, Op: "agents below", Key: namespace + "/" + prefix, Msg: "none found in the archive"},
 		"\"hawser snapshot inspect FILE\" lists all agents in the archive")
-}
-
-// stallTimeout returns how long a stream may stall.
-func stallTimeout(c *cli.Context) time.Duration {
-	if c.IsSet(cmdutil.FlagTimeout) {
-		return c.Duration(cmdutil.FlagTimeout)
-	}
-	return DefaultStallTimeout
 }

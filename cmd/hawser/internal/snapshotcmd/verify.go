@@ -5,18 +5,14 @@ package snapshotcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"runtime"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -65,55 +61,9 @@ const damagedArchiveAdvice = "a full restore refuses this archive, but you can r
 	"If the cluster is still running, save a new archive: the cluster marks corrupt versions as bad\n" +
 	"within minutes, and an archive saved after that can be restored completely"
 
-// verifyArchive verifies an archive with a progress bar. It also checks, concurrently, that a
-// cluster would accept the archive.
+// verifyArchive verifies an archive with a progress bar.
 func verifyArchive(ctx context.Context, env *cmdutil.Env, a *snapshot.Archive) (*snapshot.Report, error) {
-	bar := env.NewProgressBar("verifying")
-	defer bar.Clear()
-	importCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var importing sync.WaitGroup
-	var refusal, failure error
-	importing.Go(func() { refusal, failure = dryRunImport(importCtx, a) })
-	report, err := a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), func(done, total int64) { bar.Show(done, total, "") })
-	if err != nil || !report.OK() {
-		cancel()
-	}
-	importing.Wait()
-	if err != nil || !report.OK() {
-		return report, err
-	}
-	if refusal != nil {
-		report.Faults++
-		report.First = &snapshot.Damage{Err: refusal}
-	}
-	return report, failure
-}
-
-// maxVerifiers is the max number of goroutines that verify an archive. It limits memory use on
-// machines with many cores.
-const maxVerifiers = 8
-
-// dryRunImport checks whether a cluster of this version would accept the archive. The result
-// refusal is the error with which the cluster would reject the archive, or nil if the cluster would
-// accept it.
-func dryRunImport(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
-	h, s := a.Header(), a.Summary()
-	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
-	r, refusal := history.NewDryRunImporter(start, fsm.MaxLevel, time.Now().UnixNano())
-	for item, err := range a.Encoded() {
-		if err := errors.Join(err, ctx.Err()); err != nil {
-			return nil, err
-		}
-		if refusal != nil {
-			return refusal, nil
-		}
-		refusal = r.Take(item)
-	}
-	if refusal == nil {
-		refusal = r.End(s.Agents, s.Versions)
-	}
-	return refusal, nil
+	return backupclient.Verify(ctx, a, displayOptions(env))
 }
 
 func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) error {
@@ -136,14 +86,15 @@ func printReport(env *cmdutil.Env, a *snapshot.Archive, r *snapshot.Report) erro
 	if r.KnownBad > 0 {
 		known = fmt.Sprintf(" (%s already marked as bad in the cluster)", cmdutil.Plural(r.KnownBad, "version"))
 	}
-	return env.Printf("verified %s with %s, %d bytes of content: all good%s, sha256 %s\n",
-		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, known, a.SHA256())
+	return env.Printf("verified %s with %s, %d bytes of content, as of %s: all good%s, sha256 %s\n",
+		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, cmdutil.FormatTime(a.Header().StateTime()), known, a.SHA256())
 }
 
 // ReportView is the JSON result of "snapshot verify".
 type ReportView struct {
 	File        string      `json:"file"`
 	OK          bool        `json:"ok"`
+	StateTime   time.Time   `json:"state_time"`
 	SHA256      string      `json:"sha256"`
 	SHA256OK    bool        `json:"sha256_ok"`
 	Agents      uint64      `json:"agents"`
@@ -171,7 +122,7 @@ type badView struct {
 
 func viewReport(path string, a *snapshot.Archive, r *snapshot.Report) ReportView {
 	view := ReportView{
-		File: path, OK: r.OK(), SHA256: a.SHA256().String(), SHA256OK: r.SHA256, Agents: r.Agents, Deleted: r.Deleted, Versions: r.Versions,
+		File: path, OK: r.OK(), StateTime: a.Header().StateTime(), SHA256: a.SHA256().String(), SHA256OK: r.SHA256, Agents: r.Agents, Deleted: r.Deleted, Versions: r.Versions,
 		Bytes: r.Bytes, KnownBad: r.KnownBad, Faults: r.Faults, BadVersions: r.BadVersions, Bad: []badView{},
 	}
 	if r.First != nil {

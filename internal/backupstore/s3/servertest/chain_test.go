@@ -35,8 +35,8 @@ func TestBucket_Chain(t *testing.T) {
 			}
 			return err
 		})
-		l, err := backupstore.ListAll(t.Context(), b, "", time.Time{})
-		newest, _ := backupstore.Newest(t.Context(), b, l, time.Time{}, nil)
+		choice, err := backupstore.Choose(t.Context(), b, backupstore.Query{})
+		newest := choice.File
 		if err != nil || !newest.IsIncrement() {
 			continue
 		}

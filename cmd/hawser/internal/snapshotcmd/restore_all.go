@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshotcmd
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/backupclient"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// statusTimeout limits a request for the cluster's status, without which a restore can continue.
+const statusTimeout = 5 * time.Second
+
+// targetCluster returns the ID of the cluster that a full restore fills, or "" if it is unknown. The
+// restore ignores that cluster's own backups, so that a repeated command selects the same backup.
+func targetCluster(c *cli.Context) (id string) {
+	ctx, cancel := context.WithTimeout(c.Context, statusTimeout)
+	defer cancel()
+	_ = cmdutil.WithoutTimeout(c, func(conn *client.Client) error { // the restore reports a cluster that it cannot reach
+		status, err := conn.Cluster().Status(ctx)
+		id = status.ClusterID
+		return err
+	})
+	return id
+}
+
+// continuedCluster returns the ID of the replaced cluster that --continues selects, or "" if the
+// flag is not set.
+func continuedCluster(c *cli.Context, h snapshot.Header) (string, error) {
+	id := c.String(flagContinues)
+	if id == continuesArchive {
+		id = hex.EncodeToString(h.ClusterID[:])
+	}
+	if b, err := hex.DecodeString(id); err != nil || c.IsSet(flagContinues) && len(b) != len(h.ClusterID) {
+		return "", cmdutil.UsageErrorf("--%s %q: expected a cluster ID (32 hex digits) or %q", flagContinues, id, continuesArchive)
+	}
+	return id, nil
+}
+
+// omittedByDesign lists the kinds of data that no archive contains.
+var omittedByDesign = []string{"output streams", "claims", "locks", "the limits of \"hawser limits\"", "agents that could be undeleted", "the audit log"}
+
+// importedView is the JSON result of a full restore.
+type importedView struct {
+	Agents   uint64 `json:"agents"`
+	Deleted  uint64 `json:"deleted"`
+	Versions uint64 `json:"versions"`
+	// Continues is the ID of the replaced cluster, whose clients switch to the restored cluster.
+	Continues string `json:"continues,omitempty"`
+	DryRun    bool   `json:"dry_run"`
+	// Tokens and Rules are the counts in the archive. Enforced is true if the restore enables
+	// access control.
+	Tokens   int  `json:"tokens"`
+	Rules    int  `json:"rules"`
+	Enforced bool `json:"enforced"`
+	// File is the restored archive or increment. StateTime is when its cluster had the restored state.
+	// LaterBackups counts that cluster's later backups, whose changes were not restored.
+	File         string    `json:"file"`
+	StateTime    time.Time `json:"state_time"`
+	LaterBackups int       `json:"later_backups"`
+	// Omitted describes the kinds of data that were not restored.
+	Omitted []string `json:"omitted"`
+	// Compared is true if the cluster's data was read back and equals the archive.
+	Compared bool `json:"compared"`
+}
+
+// restoreAll restores a whole archive into an empty cluster.
+func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
+	c := r.c
+	options := backupclient.RestoreOptions{Options: displayOptions(r.env), WithoutAccess: c.Bool(flagWithoutAccess), DryRun: c.Bool(cmdutil.FlagDryRun)}
+	options.Stall = stallTimeout(c)
+	if options.Continues, err = continuedCluster(c, o.Header()); err != nil {
+		return err
+	}
+	lacksAccess := !options.WithoutAccess && r.noteLackingAccess(o)
+	restored, err := backupclient.Restore(c.Context, conn, o.Archive, options)
+	switch {
+	case errors.Is(err, backupclient.ErrDamaged):
+		return cmdutil.WithHint(err, "\"hawser snapshot verify\" lists the damage\n%s", damagedArchiveAdvice)
+	case errors.Is(err, hawser.ErrRefused):
+		if options.DryRun {
+			r.notef("a dry run cannot detect whether the cluster was restored from this same archive; if it was, the real restore succeeds")
+		}
+		return cmdutil.WithHint(err, "use --%s, --%s or --%s to restore agents into a cluster that is in use", cmdutil.FlagAgent, cmdutil.FlagPrefix, cmdutil.FlagAt)
+	case err != nil:
+		return err
+	}
+	s, access := o.Summary(), restored.Access
+	view := importedView{
+		Agents: s.Agents, Deleted: s.Deleted, Versions: s.Versions, Continues: options.Continues, DryRun: options.DryRun,
+		Tokens: len(access.Tokens), Rules: len(access.Rules), Enforced: access.Enforced,
+		File: c.Args().First(), StateTime: o.Header().StateTime(), LaterBackups: len(o.later),
+		Omitted: omitted(o.Header(), options.WithoutAccess || lacksAccess), Compared: restored.IsCompared,
+	}
+	if o.store != nil {
+		view.File = addressOf(o.store, o.file)
+	}
+	noteAccess(r.env, view)
+	return printImported(r.env, c, view, o.Archive)
+}
+
+// noteLackingAccess warns if o omits its cluster's tokens and rules, and reports whether it does.
+func (r backupReader) noteLackingAccess(o opened) (lacks bool) {
+	const consequence = "a cluster restored from it is open to everyone until you enable access control"
+	if o.Header().AccessWithheld {
+		r.notef("the archive omits the tokens and access rules, because its writer was not an administrator; %s", consequence)
+		return true
+	}
+	if o.store == nil {
+		return false
+	}
+	lacks, err := backupstore.LacksAccess(r.c.Context, o.store, backupstore.Backup{File: o.file, Header: o.Header()}, r.query.Secrets)
+	if err != nil {
+		r.notef("the backup has no tokens or access rules, and the earlier archives cannot be checked for them: %v", err)
+	} else if lacks {
+		r.notef("the backup has no tokens or access rules, although an earlier archive has some; %s", consequence)
+	}
+	return lacks
+}
+
+// omitted describes the kinds of data that a restore of an archive with header h leaves out.
+func omitted(h snapshot.Header, lacksAccess bool) (kinds []string) {
+	switch {
+	case h.Prefix != "":
+		kinds = append(kinds, fmt.Sprintf("agents outside %s/%s", h.Namespace, h.Prefix))
+	case !h.Whole():
+		kinds = append(kinds, "namespaces other than "+h.Namespace)
+	}
+	switch {
+	case !h.Work:
+		kinds = append(kinds, "messages", "effects", "transactions", "cuts")
+	case h.Prefix != "":
+		kinds = append(kinds, "transactions", "cuts")
+	}
+	if lacksAccess || !h.Whole() {
+		kinds = append(kinds, "tokens and access rules")
+	}
+	return append(kinds, omittedByDesign...)
+}
+
+// noteAccess reports that a restore enables access control.
+func noteAccess(env *cmdutil.Env, view importedView) {
+	switch {
+	case view.Enforced && view.DryRun:
+		cmdutil.Notef(env.Stderr, "the restore would enable access control, and you would then need a token; use --%s to prevent this\n", flagWithoutAccess)
+	case view.Enforced:
+		cmdutil.Notef(env.Stderr, "access control is on, as it was in the archive's cluster; further commands need a token.\n"+
+			"Tokens that were revoked after the archive was created are valid again; check \"hawser token list\"\n")
+	}
+}
+
+func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snapshot.Archive) error {
+	if cmdutil.WantsJSON(c) {
+		return env.WriteJSON(view)
+	}
+	s := a.Summary()
+	s.Tokens, s.Rules = uint64(view.Tokens), uint64(view.Rules)
+	verb, check := "restored", "checked: the cluster's data equals "+cmdutil.Escape(view.File)+"\n"
+	switch {
+	case view.DryRun:
+		verb, check = "would restore", ""
+	case !view.Compared:
+		check = "not checked: an earlier command has completed this restore, or the nodes are older than 0.4.0\n"
+	}
+	err := env.Printf("%s %s with %s, as of %s\n%snot included: %s\n",
+		verb, agentCount(view.Agents, view.Deleted), contentText(s), cmdutil.FormatTime(view.StateTime), check, cmdutil.Escape(strings.Join(view.Omitted, ", ")))
+	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
+		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
+			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
+	}
+	return err
+}

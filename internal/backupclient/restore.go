@@ -1,0 +1,161 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backupclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// ErrDamaged reports that [Restore] has restored nothing, because the archive fails verification.
+var ErrDamaged = errors.New("nothing was restored")
+
+// RestoreOptions configures [Restore].
+type RestoreOptions struct {
+	Options
+	// Continues is the ID of the cluster whose clients switch to the restored cluster, or "".
+	Continues string
+	// WithoutAccess omits the tokens and rules. KeepOpen restores them, but does not enable access
+	// control.
+	WithoutAccess, KeepOpen bool
+	// DryRun only verifies the archive, and checks that the cluster is empty.
+	DryRun bool
+}
+
+// Restored is the result of [Restore].
+type Restored struct {
+	// Access holds the restored tokens and rules.
+	Access snapshot.Access
+	// IsCompared is set if the cluster's data was compared with the archive. It is not set after a dry
+	// run, if an earlier call has completed the restore, or if the leader runs a release before 0.4.0.
+	IsCompared bool
+}
+
+// Restore verifies an archive, imports it into an empty cluster, and compares the cluster's data with
+// it. Only then does the cluster serve clients. After an error, call Restore again to resume. The error
+// matches hawser.ErrRefused if the cluster is in use.
+func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o RestoreOptions) (r Restored, err error) {
+	report, err := Verify(ctx, a, o.Options)
+	if err != nil {
+		return r, err
+	}
+	if err := report.Err(); err != nil {
+		return r, fmt.Errorf("%w; %w", err, ErrDamaged)
+	}
+	if !o.WithoutAccess {
+		if r.Access, err = a.Access(); err != nil {
+			return r, err
+		}
+	}
+	if o.DryRun {
+		return r, o.checkEmpty(ctx, conn)
+	}
+	if r.IsCompared, err = o.importAndCompare(ctx, conn, a, r.Access); err != nil {
+		return r, explainImport(err, r.Access)
+	}
+	if o.Continues != "" {
+		if err := conn.Continue(ctx, o.Continues); err != nil {
+			return r, fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", err, o.Continues)
+		}
+	}
+	if r.Access.Enforced && !o.KeepOpen { // enable access control last, because it may lock this client out
+		if err := conn.Access().EnforceRestored(ctx); err != nil {
+			return r, fmt.Errorf("%w; everything was restored, but access control is not enabled yet; repeat the same command", err)
+		}
+	}
+	return r, nil
+}
+
+// explainImport adds advice to the errors of an import that concern tokens and rules.
+func explainImport(err error, access snapshot.Access) error {
+	switch {
+	case errors.Is(err, hawser.ErrUnauthenticated) && access.Enforced:
+		return fmt.Errorf("%w; if an earlier run enabled access control, the restore is complete, and repeating it requires an administrator's token", err)
+	case errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser"): // those nodes send no code for this case
+		return fmt.Errorf("%w; nodes with older versions cannot restore tokens and rules; upgrade the nodes, or add --without-access", err)
+	}
+	return err
+}
+
+// checkEmpty returns an error if the cluster is in use, and would therefore refuse an import.
+func (o Options) checkEmpty(ctx context.Context, conn Exporter) error {
+	ctx, timer := o.withStall(ctx)
+	defer timer.Stop()
+	var found client.ExportStart
+	err := conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
+		found = s
+		return errStop
+	}, func([][]byte) error { return errStop })
+	if err != nil && !errors.Is(err, errStop) {
+		return stall.Wrap(ctx, err)
+	}
+	if found.Revision == 0 {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeRefused, "restore", "",
+		"the cluster is in use, at revision %d (agents: %d); a full restore needs a new cluster that no client has used", found.Revision, found.Agents)
+}
+
+// importer is the subset of client.Client that imports an archive.
+type importer interface {
+	Exporter
+	Import(ctx context.Context, start client.ImportStart, items iter.Seq2[[]byte, error]) (client.Imported, error)
+}
+
+// importAndCompare imports an archive, and completes the import if the cluster's data equals the
+// archive. It reports whether it could compare them; see [Restored].
+func (o Options) importAndCompare(ctx context.Context, conn importer, a *snapshot.Archive, access snapshot.Access) (bool, error) {
+	h, s := a.Header(), a.Summary()
+	start := client.ImportStart{Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work, Hold: true}
+	sent := newTally(access)
+	imported, err := o.send(ctx, conn, start, a, sent)
+	if err != nil || !imported.Held {
+		return false, err
+	}
+	if err := o.compare(ctx, conn, a, sent); err != nil {
+		return false, fmt.Errorf("%w; the restore is unfinished, and the cluster rejects clients until a restore succeeds", err)
+	}
+	ctx, timer := o.withStall(ctx)
+	defer timer.Stop()
+	start.Hold = false
+	_, err = conn.Import(ctx, start, func(func([]byte, error) bool) {})
+	return err == nil, stall.Wrap(ctx, err)
+}
+
+// send sends the tokens and rules in sent, followed by all items of the archive, which it adds to sent.
+func (o Options) send(ctx context.Context, conn importer, start client.ImportStart, a *snapshot.Archive, sent *tally) (client.Imported, error) {
+	ctx, timer := o.withStall(ctx)
+	defer timer.Stop()
+	progress := o.begin("restoring")
+	defer progress.Clear()
+	imported, err := conn.Import(ctx, start, func(yield func([]byte, error) bool) {
+		if sent.access.Each(func(item snapshot.Item) error {
+			if !yield(snapshot.AppendItem(nil, item), nil) {
+				return errStop
+			}
+			return nil
+		}) != nil {
+			return
+		}
+		for item, err := range a.Encoded() {
+			if timer.Resume(); err == nil {
+				err = sent.add(item)
+			}
+			if sent.show(progress, a); !yield(item, err) {
+				return
+			}
+			timer.Pause() // the location limits the time of its own reads
+		}
+		timer.Resume()
+	})
+	return imported, stall.Wrap(ctx, err)
+}
