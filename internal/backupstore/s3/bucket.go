@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	// callTimeout limits a small request, and transferTimeout a request that transfers a part.
-	callTimeout     = time.Minute
+	// callTimeout limits a small request with its retries, and transferTimeout the transfer of a part.
+	// callTimeout outlasts the stalled attempts, so that the error names the stall.
+	callTimeout     = maxStalls*stallTimeout + 5*time.Second
 	transferTimeout = 10 * time.Minute
 	// credentialsTTL is the time for which credentials are cached.
 	credentialsTTL = time.Minute
@@ -158,7 +159,7 @@ func (b *Bucket) ListSince(ctx context.Context, since string) ([]backupstore.Fil
 
 // Remove implements backupstore.Place.
 func (b *Bucket) Remove(ctx context.Context, f backupstore.File) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := beginCall(ctx, &call{}, callTimeout)
 	defer cancel()
 	if f.Unfinished != "" {
 		return b.abort(ctx, f.Name, f.Unfinished)
@@ -186,9 +187,9 @@ func codeOf(err error) string {
 // isGone reports whether err means that the upload does not exist.
 func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }
 
-// withTimeout calls f with a context that expires after d.
+// withTimeout calls f with the context for one call, which expires after d.
 func withTimeout[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, d)
+	ctx, cancel := beginCall(ctx, &call{}, d)
 	defer cancel()
 	return f(ctx)
 }

@@ -21,11 +21,12 @@ import (
 // at the offset that it has reached. It gives up after maxAttempts consecutive requests without
 // progress, or maxStalls of them that stall.
 func (c *content) download(data []byte, off int64) error {
-	ctx, cancel := context.WithTimeout(c.ctx, transferTimeout)
+	state := &call{}
+	ctx, cancel := beginCall(c.ctx, state, transferTimeout)
 	defer cancel()
 	retryer := newRetryer()
-	for attempts, state := 1, (&call{}); ; attempts++ {
-		n, err := c.request(withCall(ctx, state), data, off, state)
+	for attempts := 1; ; attempts++ {
+		n, err := c.request(ctx, data, off, state)
 		if data, off = data[n:], off+int64(n); len(data) == 0 {
 			return nil
 		}

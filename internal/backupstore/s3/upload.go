@@ -97,12 +97,11 @@ func (u *upload) send() error {
 	// Object Lock requires a checksum, and MD5 is the only one that all services support.
 	sum := md5.Sum(u.data)                                        //nolint:gosec // MD5 is only a transfer checksum here
 	timeout := transferTimeout * time.Duration(1+len(u.data)>>28) // a larger part gets one more timeout for every 256 MiB
-	state := &call{processing: time.Duration(len(u.data)/partBytesPerSecond) * time.Second}
-	sent, err := withTimeout(withCall(u.ctx, state), timeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
-		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
-			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
-			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
-		})
+	ctx, cancel := beginCall(u.ctx, &call{processing: time.Duration(len(u.data)/partBytesPerSecond) * time.Second}, timeout)
+	defer cancel()
+	sent, err := u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
+		Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
+		ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
 	})
 	if err != nil {
 		return u.bucket.wrapError("write "+u.name, err)
@@ -119,11 +118,10 @@ func (u *upload) Commit() error {
 			return errors.Join(err, u.Discard())
 		}
 	}
-	state := &call{processing: time.Duration(u.size/commitBytesPerSecond) * time.Second}
-	_, err := withTimeout(withCall(u.ctx, state), transferTimeout, func(ctx context.Context) (*s3.CompleteMultipartUploadOutput, error) {
-		return u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
-			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
-		})
+	ctx, cancel := beginCall(u.ctx, &call{processing: time.Duration(u.size/commitBytesPerSecond) * time.Second}, transferTimeout)
+	defer cancel()
+	_, err := u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+		Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
 	})
 	if err != nil && !u.isCommitted() {
 		return errors.Join(u.bucket.wrapError("write "+u.name, err), u.Discard())

@@ -37,8 +37,9 @@ type call struct {
 
 type callKey struct{}
 
-func withCall(ctx context.Context, c *call) context.Context {
-	return context.WithValue(ctx, callKey{}, c)
+// beginCall returns the context for the attempts of c, which expires after timeout.
+func beginCall(ctx context.Context, c *call, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithValue(ctx, callKey{}, c), timeout)
 }
 
 // connectionError reports a connection that has stalled or has ended before its response.
