@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -34,6 +33,9 @@ type purgeRound struct {
 	begun   time.Time
 	count   uint64             // total number of agent purges in the cluster when the round began
 	left    []backupstore.File // increments and archives not yet checked
+	// missed counts the files that had been renamed or removed since the listing. Another round must
+	// then follow, because a renamed file may still contain purged agents.
+	missed int
 	// clean maps an archive's name to the total number of purges at the time when the archive was
 	// found to contain no purged agents. stuck maps each archive that still contains purged agents
 	// to the error that prevented its rewrite.
@@ -53,6 +55,9 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 		return err
 	}
 	next := purgeRound{after: l.newest().Name, current: s.Status().Current, begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
+	if s.round.missed > 0 {
+		next.begun = s.round.begun // the new round completes the previous one
+	}
 	if count > 0 {
 		for _, f := range slices.Concat(l.increments, l.complete) {
 			switch {
@@ -73,7 +78,7 @@ func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 // still up to date. A new pass over the archives starts in that case too, as it does after a new
 // archive.
 func (s *Schedule) purgeNextArchive(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
-	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
+	isNew := s.round.missed > 0 || s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
 	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {
 		err = s.beginRound(ctx, l)
 	}
@@ -114,7 +119,8 @@ func (s *Schedule) purgeFile(ctx context.Context, purge backupstore.Purge, f bac
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrExist): // another node is rewriting the archive, or the archive was removed as too old
+	case backupstore.IsStale(err): // another node is rewriting the archive, or the archive was removed as too old
+		r.missed++
 	case err != nil:
 		r.stuck[f.Name] = err
 		s.cfg.Logger.Warn("archive still has purged agents", "to", s.cfg.To.String(), "name", f.Name, "error", err)
@@ -133,12 +139,12 @@ func (s *Schedule) updatePurgeStatus() {
 	r, text := &s.round, ""
 	if names := slices.Sorted(maps.Keys(r.stuck)); len(names) > 0 {
 		text = fmt.Sprintf("%d archives in %s still have agents that were purged. %s: %v", len(names), s.cfg.To, names[0], r.stuck[names[0]])
-	} else if since := time.Since(r.begun); len(r.left) > 0 && since > 2*s.cfg.Every {
-		text = fmt.Sprintf("for %v it has been taking purged agents out of the archives in %s, and %d are left", since.Round(time.Minute), s.cfg.To, len(r.left))
+	} else if since := time.Since(r.begun); len(r.left)+r.missed > 0 && since > 2*s.cfg.Every {
+		text = fmt.Sprintf("for %v it has been taking purged agents out of the archives in %s, and %d are left", since.Round(time.Minute), s.cfg.To, len(r.left)+r.missed)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.status.Unpurged = text; len(r.left)+len(r.stuck) == 0 {
+	if s.status.Unpurged = text; len(r.left)+len(r.stuck)+r.missed == 0 {
 		s.status.Purged = r.current
 	}
 }

@@ -65,6 +65,10 @@ type memLocation struct {
 	// location does not report the sizes of unfinished files.
 	stuck      bool
 	unmeasured error
+	// unreadable names a file whose reads fail like a dropped connection. The listing also contains
+	// the files in phantoms, which do not exist.
+	unreadable string
+	phantoms   []backupstore.File
 }
 
 func (s *memLocation) set(change func()) {
@@ -117,7 +121,7 @@ func (s *memLocation) List(context.Context) (files []backupstore.File, err error
 		}
 		files = append(files, f)
 	}
-	return files, s.broken
+	return append(files, s.phantoms...), s.broken
 }
 
 func (s *memLocation) Create(_ context.Context, name string) (backupstore.Upload, error) {
@@ -135,6 +139,9 @@ func (s *memLocation) Open(_ context.Context, name string) (backupstore.Content,
 	defer s.mu.Unlock()
 	if s.files[name] == nil {
 		return nil, fs.ErrNotExist
+	}
+	if name == s.unreadable {
+		return droppedContent{content{bytes.NewReader(s.files[name].Bytes())}}, nil
 	}
 	return content{bytes.NewReader(s.files[name].Bytes())}, s.broken
 }

@@ -7,8 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
@@ -21,30 +23,55 @@ const reverifyBytes = 256 << 20
 
 // isCurrent reports whether f makes a new archive unnecessary: f contains the cluster's current
 // data, uses the node's newest key, and is undamaged.
-func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, err error) {
+//
+// A failure to read f is no reason for a new archive, so isCurrent returns the error and the next poll
+// tries again. If the failure lasts until backups would soon be overdue, isCurrent returns false,
+// because one unreadable file must not stop all backups.
+func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (bool, error) {
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
 		return false, err
 	}
-	content, err := s.cfg.To.Open(ctx, f.Name)
-	if err != nil {
-		return false, ctx.Err() // write a new archive; that write reports any problem with the location
-	}
-	defer func() { err = errors.Join(err, content.Close()) }()
-	if !backupstore.HasKey(content, secrets) {
+	isCurrent, err := s.readCurrent(ctx, f, secrets)
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return isCurrent, ctx.Err()
+	case errors.Is(err, hawser.ErrCorrupt):
+		s.cfg.Logger.Warn("the newest archive failed verification; a new backup is due", "to", s.cfg.To.String(), "name", f.Name, "error", err)
+		return false, nil
+	case errors.Is(err, hawser.ErrUnimplemented), errors.Is(err, fs.ErrPermission), s.sinceCurrent() >= s.cfg.Every*5/4:
+		s.cfg.Logger.Warn("the newest archive cannot be checked; a new backup is due", "to", s.cfg.To.String(), "name", f.Name, "error", err)
 		return false, nil
 	}
-	a, damage := backupstore.Read(content, content.Size(), secrets)
-	if damage == nil {
-		if same, err := s.cfg.Unchanged(ctx, a); err != nil || !same {
-			return false, err
-		}
-		damage = s.verify(ctx, f, a)
+	return false, fmt.Errorf("check whether the newest archive is up to date: %w", err)
+}
+
+// sinceCurrent returns the time since the newest archive was last known to contain all data.
+func (s *Schedule) sinceCurrent() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.current)
+}
+
+// readCurrent is like isCurrent, but returns every error, including damage.
+func (s *Schedule) readCurrent(ctx context.Context, f backupstore.File, secrets encryption.Secrets) (_ bool, err error) {
+	content, err := s.cfg.To.Open(ctx, f.Name)
+	if err != nil {
+		return false, err
 	}
-	if damage != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("the newest archive failed verification; a new backup is due", "to", s.cfg.To.String(), "name", f.Name, "error", damage)
+	defer func() { err = errors.Join(err, content.Close()) }()
+	if has, err := backupstore.HasKey(content, secrets); err != nil || !has {
+		return false, err
 	}
-	return damage == nil, ctx.Err()
+	a, err := backupstore.Read(content, content.Size(), secrets)
+	if err != nil {
+		return false, err
+	}
+	if same, err := s.cfg.Unchanged(ctx, a); err != nil || !same {
+		return false, err
+	}
+	err = s.verify(ctx, f, a)
+	return err == nil, err
 }
 
 // check returns an error unless f is a valid archive of all namespaces. It reads the whole file

@@ -98,7 +98,10 @@ func Verify(ctx context.Context, a *snapshot.Archive, pause func(context.Context
 
 // HasKey reports whether an archive is encrypted with the key that [Write] would use for these
 // secrets.
-func HasKey(f Content, secrets encryption.Secrets) bool {
+func HasKey(f Content, secrets encryption.Secrets) (bool, error) {
 	_, _, key, err := encryption.OpenArchive(f, f.Size(), secrets)
-	return err == nil && (len(secrets) == 0 || key == secrets[0].ID())
+	if errors.Is(err, encryption.ErrLocked) {
+		return false, nil
+	}
+	return err == nil && (len(secrets) == 0 || key == secrets[0].ID()), err
 }

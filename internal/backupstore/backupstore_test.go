@@ -192,8 +192,8 @@ func TestHasKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		for j, have := range keys {
-			if backupstore.HasKey(f, have) != (i == j) {
-				t.Errorf("written with keys %d, asked with keys %d: %v", i, j, i != j)
+			if has, err := backupstore.HasKey(f, have); err != nil || has != (i == j) {
+				t.Errorf("written with keys %d, asked with keys %d: %v, %v", i, j, has, err)
 			}
 		}
 		if err := f.Close(); err != nil {

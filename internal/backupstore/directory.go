@@ -4,6 +4,7 @@
 package backupstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 )
 
 // Directory is a [Place] on a file system. The directory must already exist. Creating it would hide
@@ -71,21 +73,25 @@ func (d Directory) Create(_ context.Context, name string) (Upload, error) {
 
 // checkAbsent returns an error unless path is known not to exist.
 func checkAbsent(path string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return errors.Join(fmt.Errorf("write %s: %w", path, fs.ErrExist), err)
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("write %s: %w", path, cmp.Or(err, fs.ErrExist))
 }
 
 // Open implements Place.
 func (d Directory) Open(_ context.Context, name string) (Content, error) {
 	f, err := os.Open(filepath.Join(string(d), name))
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return nil, err
+	}
+	if err != nil {
+		return nil, iofault.Wrap(err)
 	}
 	info, err := f.Stat()
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, errors.Join(iofault.Wrap(err), f.Close())
 	}
 	return directoryContent{f, info.Size()}, nil
 }

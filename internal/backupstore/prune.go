@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -36,7 +37,8 @@ type Prune struct {
 	// the only backup for that period, so it is kept until its successor expires.
 	Gap time.Duration
 	// Check returns an error if an archive is invalid. If thorough is set, Check must verify every
-	// byte. Prune sets thorough when few archives will remain.
+	// byte. Prune sets thorough when few archives will remain. If the error is an [iofault.Error],
+	// the archive's validity is unknown, and Prune removes nothing.
 	Check func(f File, thorough bool) error
 }
 
@@ -82,7 +84,9 @@ func (p Prune) spare(files []File, thorough bool) (int, error) {
 		if i == maxChecked {
 			return 0, fmt.Errorf("old archives were not removed, because fewer than %d of the newest %d are valid: %w", MinKept, maxChecked, faults[0])
 		}
-		if err := p.Check(f, thorough); err != nil {
+		if err := p.Check(f, thorough); iofault.Is(err) {
+			return 0, fmt.Errorf("old archives were not removed, because a newer archive could not be read: %w", err)
+		} else if err != nil {
 			faults = append(faults, err)
 		}
 		if i+1-len(faults) == MinKept {

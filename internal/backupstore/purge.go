@@ -60,6 +60,7 @@ func (p Purge) hasPurged(ctx context.Context, a *snapshot.Archive) (bool, error)
 // In removes purged agents from the archive or increment f and returns the resulting file. It returns f itself
 // if f contains no purged agent. In writes and verifies a new archive before it removes the old
 // one, so a complete archive exists even after a crash, and a second call finishes the work. The
+// new file must contain everything except the purged agents, even if an earlier call wrote it. The
 // time in the new archive's name is one second earlier or later, which preserves the order of
 // archives.
 func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) {
@@ -71,21 +72,30 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		return f, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	if holds, err := p.hasPurged(ctx, a); err != nil || !holds {
-		return f, err
+	if holds, err := p.hasPurged(ctx, a); err != nil {
+		return f, inFile(f, err)
+	} else if !holds {
+		return f, nil
 	}
-	next, made, err := p.next(ctx, place, f, a.Header())
-	if err == nil && !made {
-		err = Write(ctx, place, next.Name, p.Secrets, func(out io.Writer) error { return p.write(ctx, a, out) })
-	}
+	next, exists, err := p.next(ctx, place, f, a.Header())
 	if err != nil {
 		return f, err
 	}
-	if next.Size, err = p.verify(ctx, place, next.Name); err != nil {
-		if hawser.CodeOf(err) == hawser.CodeCorrupt {
-			err = errors.Join(err, place.Remove(ctx, next))
-		}
-		return f, fmt.Errorf("cannot rewrite %s without the purged agents: %w", f.Name, err)
+	var want snapshot.Summary
+	write := func(out io.Writer) (err error) {
+		want, err = p.write(ctx, a, out)
+		return err
+	}
+	if exists {
+		err = errors.Join(write(io.Discard), p.checkEncryption(ctx, place, f, next))
+	} else {
+		err = Write(ctx, place, next.Name, p.Secrets, write)
+	}
+	if err != nil {
+		return f, inFile(f, err)
+	}
+	if next.Size, err = p.verify(ctx, place, next, want); err != nil {
+		return f, rejectCopy(ctx, place, f, next, err)
 	}
 	// Another node doing the same work may have removed f and reused its name for a different
 	// archive.
@@ -96,11 +106,45 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	if err != nil {
 		return f, err
 	}
-	isSame := was.Header() == a.Header()
+	isSame := was.SHA256() == a.SHA256()
 	if err := closeIt(); err != nil || !isSame {
 		return next, err
 	}
 	return next, place.Remove(ctx, f)
+}
+
+// rejectCopy returns the error for a copy of f that has failed its check with err. It removes the
+// copy only if the copy is damaged.
+func rejectCopy(ctx context.Context, place Place, f, next File, err error) error {
+	if errors.Is(err, hawser.ErrCorrupt) {
+		err = errors.Join(err, place.Remove(ctx, next))
+	}
+	return fmt.Errorf("cannot rewrite %s without the purged agents: %w", f.Name, err)
+}
+
+// unfitCopy returns the error for an intact file that cannot replace its original. A purge removes
+// neither file, because the difference may be the work of another purge.
+func unfitCopy(next File, format string, args ...any) error {
+	return fmt.Errorf("its copy %s %s; if both files still exist, remove the copy and purge again", next.Name, fmt.Sprintf(format, args...))
+}
+
+// checkEncryption returns an error if f is encrypted and its copy next is not.
+func (p Purge) checkEncryption(ctx context.Context, place Place, f, next File) error {
+	var keys [2]string
+	for i, name := range []string{f.Name, next.Name} {
+		in, err := place.Open(ctx, name)
+		if err != nil {
+			return err
+		}
+		_, _, keys[i], err = encryption.OpenArchive(in, in.Size(), p.Secrets)
+		if err := errors.Join(err, in.Close()); err != nil {
+			return err
+		}
+	}
+	if keys[0] != "" && keys[1] == "" {
+		return unfitCopy(next, "is not encrypted")
+	}
+	return nil
 }
 
 // next returns the file that will replace f, with a name that keeps f's position in the order of
@@ -130,8 +174,8 @@ func (p Purge) next(ctx context.Context, place Place, f File, of snapshot.Header
 	return free, false, err
 }
 
-// write copies a to out without the purged agents.
-func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) error {
+// write copies a to out without the purged agents, and returns the totals of the copy.
+func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) (snapshot.Summary, error) {
 	var unknown error
 	gone := func(id hawser.AgentID) bool {
 		gone, err := p.Gone(a.Header(), id)
@@ -140,8 +184,8 @@ func (p Purge) write(ctx context.Context, a *snapshot.Archive, out io.Writer) er
 		}
 		return gone
 	}
-	_, err := a.Without(ctx, p.paced(ctx, out), gone)
-	return errors.Join(err, unknown)
+	kept, err := a.Without(ctx, p.paced(ctx, out), gone)
+	return kept, errors.Join(err, unknown)
 }
 
 // paced returns a writer that calls Pause before each write to out.
@@ -163,16 +207,22 @@ func (w writerFunc) Write(b []byte) (int, error) { return w(b) }
 // purged agents have been removed. The argument of is the header of the original archive.
 func (p Purge) isPurgedCopy(ctx context.Context, place Place, name string, of snapshot.Header) (bool, error) {
 	a, done, err := Open(ctx, place, name, p.Secrets)
+	if isUnreadable(err) {
+		return false, nil
+	}
 	if err != nil {
-		return false, nil //nolint:nilerr // an unreadable file is left alone
+		return false, err
+	}
+	if a.Header() != of {
+		return false, done()
 	}
 	holds, err := p.hasPurged(ctx, a)
-	return a.Header() == of && !holds, errors.Join(err, done())
+	return !holds, errors.Join(err, done())
 }
 
-// verify verifies an archive and returns its stored size.
-func (p Purge) verify(ctx context.Context, place Place, name string) (size int64, err error) {
-	f, err := place.Open(ctx, name)
+// verify verifies the copy next, compares its totals with want, and returns its stored size.
+func (p Purge) verify(ctx context.Context, place Place, next File, want snapshot.Summary) (size int64, err error) {
+	f, err := place.Open(ctx, next.Name)
 	if err != nil {
 		return 0, err
 	}
@@ -180,6 +230,13 @@ func (p Purge) verify(ctx context.Context, place Place, name string) (size int64
 	a, err := Read(f, f.Size(), p.Secrets)
 	if err != nil {
 		return 0, err
+	}
+	got := a.Summary()
+	// The stored sizes depend on the compressor, and the file has less precise times.
+	want.StoredBytes, want.WorkBytes, want.Oldest, want.Newest = got.StoredBytes, got.WorkBytes, got.Oldest, got.Newest
+	if got != want {
+		return 0, unfitCopy(next, "differs in more than the purged agents: it has %d of %d agents, %d of %d versions, %d of %d messages and %d of %d effects",
+			got.Agents+got.Deleted, want.Agents+want.Deleted, got.Versions, want.Versions, got.Messages, want.Messages, got.Effects, want.Effects)
 	}
 	return f.Size(), Verify(ctx, a, p.pause)
 }

@@ -6,7 +6,6 @@ package backupstore
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 
@@ -33,11 +32,26 @@ func (p Purge) inIncrement(ctx context.Context, place Place, f File) (File, erro
 	if err != nil && !existed {
 		return f, err
 	}
-	if err := VerifyIncrement(ctx, place, next, p.Secrets); err != nil {
-		if errors.Is(err, hawser.ErrCorrupt) {
-			err = errors.Join(err, place.Remove(ctx, next))
+	var digest *increment.Digest
+	if err := withIncrement(ctx, place, next, p.Secrets, func(r *increment.Reader) (err error) {
+		digest, err = increment.ReadDigest(r)
+		return err
+	}); err != nil {
+		return f, rejectCopy(ctx, place, f, next, err)
+	}
+	if err := withIncrement(ctx, place, f, p.Secrets, func(r *increment.Reader) error {
+		isCopy, err := digest.IsCopyOf(r)
+		if err == nil && !isCopy {
+			err = unfitCopy(next, "differs in more than the purged agents")
 		}
-		return f, fmt.Errorf("cannot rewrite %s without the purged agents: %w", f.Name, err)
+		return err
+	}); err != nil {
+		return f, err
+	}
+	if existed {
+		if err := p.checkEncryption(ctx, place, f, next); err != nil {
+			return f, inFile(f, err)
+		}
 	}
 	if err := place.Remove(ctx, f); err != nil || !existed {
 		return next, err

@@ -4,10 +4,15 @@
 package increment
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"hash"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -19,7 +24,21 @@ func Without(out io.Writer, r *Reader, gone func(hawser.AgentID) bool) error {
 	if err != nil {
 		return err
 	}
-	var removed []hawser.AgentID
+	removed, err := filter(r, gone, w.Append)
+	if err != nil {
+		return err
+	}
+	for _, id := range removed {
+		if err := w.Put(purgedKey(id), nil); err != nil {
+			return err
+		}
+	}
+	return w.Close()
+}
+
+// filter calls keep with the records that remain of r without the agents for which gone returns true.
+// It returns those agents.
+func filter(r *Reader, gone func(hawser.AgentID) bool, keep func(Record) error) (removed []hawser.AgentID, _ error) {
 	isGone := map[hawser.AgentID]bool{}
 	remove := func(id hawser.AgentID) bool {
 		is, known := isGone[id]
@@ -33,30 +52,25 @@ func Without(out io.Writer, r *Reader, gone func(hawser.AgentID) bool) error {
 	}
 	for rec, err := range r.Records() {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		hadUsers := len(rec.Users) > 0
 		if rec.Users = slices.DeleteFunc(rec.Users, remove); hadUsers && len(rec.Users) == 0 {
-			err = putFloor(w, rec)
+			err = keepFloor(keep, rec)
 		} else {
-			err = w.Append(rec)
+			err = keep(rec)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	for _, id := range removed {
-		if err := w.Put(purgedKey(id), nil); err != nil {
-			return err
-		}
-	}
-	return w.Close()
+	return removed, nil
 }
 
-// putFloor keeps the numbers that a removed agent has used from being reused. If the removed record
-// contains such numbers, putFloor writes a record that makes the namespace's new agents or inboxes
-// start above them.
-func putFloor(w *Writer, removed Record) error {
+// keepFloor keeps the numbers that a removed agent has used from being reused. If the removed record
+// contains such numbers, keepFloor calls keep with a record that makes the namespace's new agents or
+// inboxes start above them.
+func keepFloor(keep func(Record) error, removed Record) error {
 	switch kind := removed.Key[0]; {
 	case len(removed.Value) == 0:
 	case kind == kindAgent:
@@ -64,14 +78,56 @@ func putFloor(w *Writer, removed Record) error {
 		if err != nil {
 			return err
 		}
-		return w.Put(FloorKey(a.ID.Namespace), nil, &snapshot.Floor{Namespace: a.ID.Namespace, Number: a.Head, Epoch: a.Epoch})
+		floor := &snapshot.Floor{Namespace: a.ID.Namespace, Number: a.Head, Epoch: a.Epoch}
+		return keep(Record{Key: FloorKey(a.ID.Namespace), Value: appendItems(nil, floor)})
 	case kind == kindInbox:
 		box, err := parseItem[*snapshot.Inbox](removed.Value)
 		if err != nil {
 			return err
 		}
 		box.ID.Name = ""
-		return w.Put(InboxFloorKey(box.ID.Namespace), nil, box)
+		return keep(Record{Key: InboxFloorKey(box.ID.Namespace), Value: appendItems(nil, box)})
 	}
 	return nil
+}
+
+// Digest describes the contents of an increment, independently of their compression.
+type Digest struct {
+	header Header
+	// purged contains the purgedKey of each agent that purges have removed. sum covers all other records.
+	purged map[string]bool
+	sum    hash.Hash
+}
+
+func newDigest(h Header) *Digest {
+	return &Digest{header: h, purged: map[string]bool{}, sum: sha256.New()}
+}
+
+func (d *Digest) add(rec Record) error {
+	if rec.Key[0] == kindPurged {
+		d.purged[string(rec.Key)] = true
+		return nil
+	}
+	f := codec.Encoder(nil)
+	rec.fields(&f)
+	_, err := d.sum.Write(f.Buffer())
+	return err
+}
+
+// ReadDigest reads the whole increment in r.
+func ReadDigest(r *Reader) (*Digest, error) {
+	d := newDigest(r.Header())
+	_, err := filter(r, func(hawser.AgentID) bool { return false }, d.add)
+	return d, err
+}
+
+// IsCopyOf reports whether d describes a result of [Without] for the increment in original: a copy
+// that lacks only the records of the agents that it marks as purged.
+func (d *Digest) IsCopyOf(original *Reader) (bool, error) {
+	want := newDigest(original.Header())
+	removed, err := filter(original, func(id hawser.AgentID) bool { return d.purged[string(purgedKey(id))] }, want.add)
+	for _, id := range removed {
+		want.purged[string(purgedKey(id))] = true
+	}
+	return err == nil && d.header == want.header && maps.Equal(d.purged, want.purged) && bytes.Equal(d.sum.Sum(nil), want.sum.Sum(nil)), err
 }

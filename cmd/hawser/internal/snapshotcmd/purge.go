@@ -6,7 +6,6 @@ package snapshotcmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -89,7 +88,9 @@ Examples:
 // warnAboutIncrements warns if store contains increments of the cluster. A restore omits an agent that
 // was purged from the archive alone, which would hide that the increments still contain its data.
 func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstore.Place, cluster string) {
-	if l, err := backupstore.ListAll(ctx, store, cluster, time.Time{}); err == nil && len(l.Increments) > 0 {
+	if l, err := backupstore.ListAll(ctx, store, cluster, time.Time{}); err != nil {
+		cmdutil.Notef(env.Stderr, "hawser: any increments in %s were not purged, and listing them failed: %v\n", store, err)
+	} else if len(l.Increments) > 0 {
 		cmdutil.Notef(env.Stderr, "hawser: the increments in %s were not purged; to purge all backups, specify that location as FILE\n", store)
 	}
 }
@@ -97,14 +98,6 @@ func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstor
 // purgeLocation removes agents from the archives and increments of a cluster, or of all clusters if
 // cluster is empty. It continues after a file that it cannot rewrite.
 func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, ids []hawser.AgentID) error {
-	l, err := backupstore.ListAll(c.Context, store, cluster, time.Time{})
-	files := slices.Concat(l.Increments, l.Archives)
-	if err == nil && len(files) == 0 {
-		err = fmt.Errorf("%s contains no backups", store)
-	}
-	if err != nil {
-		return err
-	}
 	found := map[hawser.AgentID]bool{}
 	purge := backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
 		if slices.Contains(ids, id) {
@@ -112,17 +105,11 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		}
 		return found[id], nil
 	}}
-	rewritten := 0
-	for _, f := range files {
-		made, failed := purge.In(c.Context, store, f)
-		if c.Err() != nil {
-			return c.Err()
-		}
-		if err = errors.Join(err, failed); made.Name != f.Name {
-			rewritten++
-		}
-	}
+	result, err := purge.All(c.Context, store, cluster)
 	if err != nil {
+		return err
+	}
+	if err := result.Failed; err != nil {
 		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
 			"all other backups in %s are purged", store)
 	}
@@ -137,7 +124,7 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		File      string `json:"file"`
 		Purged    int    `json:"purged"`
 		Rewritten int    `json:"rewritten"`
-	}{store.String(), len(ids), rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Plural(rewritten, "file"), cmdutil.Escape(store.String()))
+	}{store.String(), len(ids), result.Rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
 }
 
 // purgeArchive removes agents from an archive, and returns the archive's new path.
