@@ -90,7 +90,7 @@ type Config struct {
 	// can reach generate a token.
 	AdminTokenFile string
 	// OpenProbes serves probes and metrics without authentication. These responses omit failure
-	// reasons and agent names.
+	// reasons and the names of namespaces, agents, queues and topics.
 	OpenProbes bool
 	// HTTPHosts lists host names of the node in addition to its IP addresses, localhost and
 	// AdvertiseHost. A probe or scrape that uses another name gets no failure reasons and no agent

@@ -41,7 +41,7 @@ const (
 	// probeRefused means that the caller gets only a hint on how to obtain access.
 	probeRefused probeView = iota
 	// probeBrief means that the caller gets health and readiness without reasons, and metrics
-	// without agent names.
+	// without the names of namespaces, agents, queues and topics.
 	probeBrief
 	// probeFull means that the caller gets all the details that it may read.
 	probeFull

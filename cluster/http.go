@@ -32,9 +32,9 @@ const maxHeaderBytes = 80 << 10
 //	/readyz   200 while the node can serve calls: it knows a leader and has caught up
 //	/metrics  Prometheus text format; ?names=old selects the names of earlier versions
 //
-// With access control, the metrics name agents only for callers that may read everything. Without
-// it, they name agents only if the request uses a known host name of the node. [Config.probeView]
-// decides how much callers on other machines see.
+// With access control, the metrics have all their labels only for callers that may read everything.
+// Without it, they have all labels only if the request uses a known host name of the node. Other
+// callers get [publicMetrics]. [Config.probeView] decides how much callers on other machines see.
 //
 // All other paths go to the handler passed to [Node.HandleHTTP]. A node with a certificate also
 // accepts HTTPS on the same address, and sets http.Request.TLS for those requests.
@@ -95,7 +95,7 @@ func metricsPage(m gatherers, readsAll func(*http.Request) bool) probeHandler {
 			metrics.ServeHTTP(w, r)
 		}
 	}
-	all, nameless := pages(m), pages(gatherers{metrics: withoutAgents{m.metrics}, old: withoutAgents{m.old}})
+	all, nameless := pages(m), pages(gatherers{metrics: publicMetrics{m.metrics}, old: publicMetrics{m.old}})
 	return func(w http.ResponseWriter, r *http.Request, isBrief bool) {
 		if !isBrief && readsAll(r) {
 			all(w, r)
@@ -128,7 +128,7 @@ func certificateOf(r *http.Request) string {
 func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }
 
 // probeHandler serves a probe or the metrics. If isBrief is true, it omits failure reasons and
-// agent names.
+// the names that clients have chosen.
 type probeHandler func(w http.ResponseWriter, r *http.Request, isBrief bool)
 
 // restrictProbe wraps h so that each caller gets only the detail that it may see.

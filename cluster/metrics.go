@@ -6,7 +6,6 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -232,19 +231,6 @@ type gatherers struct {
 	// old gathers the same values as the field metrics, but includes the metric names that earlier
 	// versions used. Some of those names replace the current ones.
 	old prometheus.Gatherer
-}
-
-// withoutAgents is a Gatherer that omits the metrics that name agents.
-type withoutAgents struct{ prometheus.Gatherer }
-
-// Gather implements prometheus.Gatherer.
-func (g withoutAgents) Gather() ([]*dto.MetricFamily, error) {
-	families, err := g.Gatherer.Gather()
-	return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool {
-		return slices.ContainsFunc(f.GetMetric(), func(m *dto.Metric) bool {
-			return slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return l.GetName() == monitor.AgentLabel })
-		})
-	}), err
 }
 
 // metrics registers the node's metrics. It returns the call metrics and the gatherers for /metrics.

@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -27,6 +29,12 @@ func metricsOf(t *testing.T, n *cluster.Node, query string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return pageOf(t, req)
+}
+
+// pageOf returns the body of the response to req, which must succeed.
+func pageOf(t *testing.T, req *http.Request) []byte {
+	t.Helper()
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +87,62 @@ func TestMetrics_Conventions(t *testing.T) {
 		for _, name := range []string{"hawser_ready", "hawser_pruned_versions", "hawser_client_calls_refused", "hawser_raft_commitTime_count", "hawser_raft_apply"} {
 			if !strings.Contains(old, "\n"+name+" ") {
 				t.Errorf("among the old names there is no %s", name)
+			}
+		}
+	})
+}
+
+// Claim: without a token for the whole cluster, the probes and metrics name no namespace, agent, queue
+// or topic. Every metric is still exported, and series without such names are unchanged, so the alerts
+// and the dashboard work.
+func TestMetrics_NameNoTenantWithoutFullAccess(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 2)
+		root := guarded(t, c)
+		admin := as(t, c, 0, root)
+		partial := identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "patients/ada"})
+		get := func(path, token string) string {
+			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+c.Node(c.Leader()).HTTPAddr()+path, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if token != "" {
+				r.Header.Set("Authorization", "Bearer "+token)
+			}
+			return string(pageOf(t, r))
+		}
+		c.Eventually("the administrator sees the names", func() error {
+			for _, prefix := range []string{"patients/ada", "patients/bob"} {
+				_, err := admin.Agent(prefix+"/chat").Save(t.Context(), []byte("x"), client.Overwrite(),
+					client.WakeAt(prefix, time.Time{}), client.Label(hawser.LabelTopic, "oncology"))
+				if err != nil {
+					return err
+				}
+			}
+			if page := get("/metrics", root); !strings.Contains(page, `hawser_queue_due{queue="default/patients/bob",topic="oncology"} 1`) ||
+				!strings.Contains(page, `{agent="default/patients/bob/chat"}`) {
+				return errors.New("a queue or an agent is missing")
+			}
+			return nil
+		})
+		names, hidden := regexp.MustCompile(`default/|patients|oncology`), regexp.MustCompile(`\{(agent|queue)=.*\}`)
+		for _, token := range []string{"", partial} {
+			for _, path := range []string{"/healthz", "/readyz", "/metrics", "/metrics?names=old"} {
+				full, page := get(path, root), "\n"+get(path, token)
+				if name := names.FindString(page); name != "" {
+					t.Errorf("%s contains %q", path, name)
+				}
+				if !strings.HasPrefix(path, "/metrics") {
+					continue
+				}
+				if !strings.Contains(page, "\nhawser_queue_due 2\n") {
+					t.Errorf("%s lacks the total of the queues", path)
+				}
+				for line := range strings.Lines(hidden.ReplaceAllString(full, "")) {
+					if series := line[:strings.LastIndexByte(line, ' ')+1]; !strings.Contains(page, "\n"+series) {
+						t.Errorf("%s lacks %s; extend publicLabels or gaugeAggregates", path, series)
+					}
+				}
 			}
 		}
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxQueueMetrics limits the queues that have metrics, because users choose the names of queues.
+// maxQueueMetrics limits the queues that have their own series, because users choose the names of queues.
 const maxQueueMetrics = 200
 
 // queueMetrics collects the depth and the oldest wait of each queue. Only the leader exports them.
@@ -41,20 +41,34 @@ func (queueMetrics) Describe(descs chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. If there are too many queues, it prefers those with the
-// oldest waits.
+// Collect implements prometheus.Collector.
 func (c queueMetrics) Collect(metrics chan<- prometheus.Metric) {
 	queues, err := c.node.dispatcher.Queues("", "")
 	if err != nil {
 		return // the node is not the leader
 	}
+	collectQueues(queues, metrics)
+}
+
+// collectQueues sends the series of the maxQueueMetrics queues with the oldest waits. It aggregates all
+// other queues in a series with empty labels, so that totals are complete. It sorts queues.
+func collectQueues(queues []hawser.Queue, metrics chan<- prometheus.Metric) {
 	slices.SortStableFunc(queues, func(a, b hawser.Queue) int { return cmp.Compare(b.OldestWait, a.OldestWait) })
-	for _, q := range queues[:min(len(queues), maxQueueMetrics)] {
-		for _, v := range queueValues {
+	named := min(len(queues), maxQueueMetrics)
+	for _, v := range queueValues {
+		desc := queueDesc(v.name, v.help)
+		for _, q := range queues[:named] {
 			// The constructor fails only for a topic that is not valid UTF-8.
-			if m, err := prometheus.NewConstMetric(queueDesc(v.name, v.help), prometheus.GaugeValue, v.read(q), q.Namespace+"/"+q.Prefix, q.Topic); err == nil {
+			if m, err := prometheus.NewConstMetric(desc, prometheus.GaugeValue, v.read(q), q.Namespace+"/"+q.Prefix, q.Topic); err == nil {
 				metrics <- m
 			}
+		}
+		if named < len(queues) {
+			var others float64
+			for _, q := range queues[named:] {
+				others = gaugeAggregates[v.name](others, v.read(q))
+			}
+			metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, others, "", "")
 		}
 	}
 }

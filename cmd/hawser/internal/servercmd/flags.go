@@ -80,7 +80,7 @@ func serverFlags() []cli.Flag {
 		&cli.BoolFlag{Name: flagTLSClientNeeded, Usage: "reject clients without a certificate signed by --tls-client-ca"},
 		&cli.BoolFlag{Name: flagInsecure, Usage: "serve remote clients without TLS or access control; logs a warning at every start"},
 		&cli.StringFlag{Name: cmdutil.FlagAdminTokenFile, Usage: "`FILE` with the first administrator's token, identical on all initial nodes; without it, nodes that are reachable from other machines generate a token"},
-		&cli.BoolFlag{Name: flagOpenProbes, Usage: "serve /healthz, /readyz and /metrics to any machine, omitting reasons and agent names"},
+		&cli.BoolFlag{Name: flagOpenProbes, Usage: "serve /healthz, /readyz and /metrics to any machine, omitting reasons and the names of agents and queues"},
 		cmdutil.EncryptionFlags("encrypts the states and the log on this node's disk")[0],
 		cmdutil.EncryptionFlags("")[1],
 		&cli.StringFlag{Name: cmdutil.FlagBackupTo, Usage: "back up the cluster to `PLACE`: a directory, ideally shared by all nodes, or s3://BUCKET/PREFIX"},
