@@ -155,6 +155,7 @@ type versionsRequest struct {
 	named
 	paged
 	reading
+	encodedFilter
 	Labels wanted `query:"label" doc:"key=value: only versions with this label"`
 	Before uint64 `query:"before" doc:"only versions with a lower number"`
 }
@@ -165,10 +166,13 @@ type versionsAnswer struct {
 }
 
 func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAnswer, error) {
+	filter, err := in.with(in.Labels)
+	if err != nil {
+		return nil, err
+	}
 	out := &versionsAnswer{Versions: []jsonview.Version{}, Next: in.Page}
-	options := append(in.listOptions(in.paged, &out.Next), in.Labels.options()...)
+	options := append(in.listOptions(in.paged, &out.Next), filter.options()...)
 	options = append(options, client.Before(in.Before))
-	var err error
 	out.Versions, err = collect(in.agent().Versions(ctx, options...), jsonview.OfVersion)
 	return out, err
 }

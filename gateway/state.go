@@ -118,6 +118,7 @@ type restoreRequest struct {
 	named
 	reading
 	carrying
+	encodedFilter
 	Version   uint64  `query:"version" doc:"version number; default: the newest"`
 	Labels    wanted  `query:"label" doc:"key=value: the newest version that has this label"`
 	Match     *tags   `header:"If-Match" doc:"respond with 412 unless the version is one of these"`
@@ -125,6 +126,9 @@ type restoreRequest struct {
 	IfRange   *string `header:"If-Range" doc:"an ETag; Range is ignored unless the version matches"`
 	Range     span    `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
 }
+
+// hasFilter reports whether the request selects its version by labels.
+func (in *restoreRequest) hasFilter() bool { return len(in.Labels)+len(in.Encoded) > 0 }
 
 // stateAnswer is a response with a state as its body and the version's metadata as headers.
 type stateAnswer struct {
@@ -189,7 +193,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 
 // find returns the version that a request selects, without its state.
 func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) (hawser.Version, error) {
-	if len(in.Labels) == 0 {
+	if !in.hasFilter() {
 		v, err := a.ShowVersion(ctx, in.Version, in.Consistency.options()...)
 		if err == nil && v.Number == 0 {
 			err = &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: a.ID().String(), Msg: "the agent was deleted"}
@@ -199,7 +203,11 @@ func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) 
 	if in.Version != 0 {
 		return hawser.Version{}, invalid("label", "cannot be combined with version")
 	}
-	options := in.Labels.options()
+	filter, err := in.with(in.Labels)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	options := filter.options()
 	for _, o := range in.Consistency.options() {
 		options = append(options, o)
 	}
@@ -234,7 +242,7 @@ func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer,
 func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base client.Checkpoint, callerHasBase bool) (*stateAnswer, error) {
 	a := in.agent()
 	var v hawser.Version
-	if len(in.Labels) > 0 || in.Match != nil || in.NoneMatch != nil {
+	if in.hasFilter() || in.Match != nil || in.NoneMatch != nil {
 		var err error
 		if v, err = s.find(ctx, a, in); err != nil {
 			return nil, err
@@ -247,7 +255,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if callerHasBase {
 		options = append(options, client.DeltaFrom(base.Version))
 	}
-	if len(in.Labels) > 0 {
+	if in.hasFilter() {
 		options = append(options, client.AtVersion(v.Number))
 	}
 	for _, o := range in.Consistency.options() {

@@ -142,7 +142,8 @@ func (l labels) String() string {
 // escape percent-encodes a key or value so that it is safe in a header and in a list of labels.
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 
-// wanted is a set of key=value labels to search for.
+// wanted is a set of key=value labels to search for. Both parts are literal, and the key ends at the
+// first "=".
 type wanted map[string]string
 
 // UnmarshalText implements encoding.TextUnmarshaler by adding one label.
@@ -152,6 +153,23 @@ func (l *wanted) UnmarshalText(text []byte) error {
 		return fmt.Errorf("%.80q is not key=value", text)
 	}
 	return addLabel(l, key, value)
+}
+
+// encodedFilter is the part of a request that selects labels whose keys contain "=". It is a separate
+// parameter because "%" is literal in the parameter label, and so that older nodes reject the request.
+type encodedFilter struct {
+	Encoded labels `query:"encoded_label" doc:"like label, with the key and the value percent-encoded, so that the key can contain ="`
+}
+
+// with returns the labels of the filter together with the labels in literal.
+func (f encodedFilter) with(literal wanted) (wanted, error) {
+	all := maps.Clone(literal)
+	for key, value := range f.Encoded {
+		if err := addLabel(&all, key, value); err != nil {
+			return nil, invalid("encoded_label", err.Error())
+		}
+	}
+	return all, nil
 }
 
 func (l wanted) options() []client.ListOption {

@@ -17,6 +17,7 @@ const maxWaitState = 64 << 10
 
 type waitRequest struct {
 	named
+	encodedFilter
 	Version uint64 `query:"version" doc:"wait while this version is the newest"`
 	Labels  wanted `query:"label" doc:"key=value: wait while the newest version has these labels"`
 	Wait    millis `query:"wait_ms" doc:"how long to wait, up to 60000"`
@@ -43,6 +44,10 @@ func (in *waitRequest) isPending(found *hawser.Agent) bool {
 // wait shows an agent once it has changed, or when the wait ends. It notices an owner's saves only when
 // the claim ends or the watch sends a heartbeat, so the steps of an agent cause no work here.
 func (s *Server) wait(ctx context.Context, in *waitRequest) (*waitAnswer, error) {
+	var err error
+	if in.Labels, err = in.with(in.Labels); err != nil {
+		return nil, err
+	}
 	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) (hawser.Agent, error) { return s.awaitChange(ctx, waiting, in) })
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ import type { IfChanged } from "./recorded.js";
 import { SaveCache } from "./save-cache.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
-import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
+import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Version } from "./version.js";
 import { type Wake, wakeLabels } from "./wake.js";
 
 // A save searches the previous state for matching bytes to build a delta only if the state has at
@@ -274,12 +274,12 @@ export class Agent {
 
   /** Loads a state. Returns `undefined` instead if the state's version number equals `unless`. */
   async #read({ version, labels }: LoadOptions<unknown>, unless = 0): Promise<Encoded | undefined> {
-    const label = labelQuery(labels);
-    const isNewest = version === undefined && label.length === 0;
+    const query = { version, ...labelFilter(labels) };
+    const isNewest = version === undefined && Object.keys(labels ?? {}).length === 0;
     const headers: Record<string, string> = unless > 0 ? { "If-None-Match": `"${unless}"` } : {};
     let answer: Answer;
     try {
-      answer = await this.db.call("GET", `state/${this.name}`, { query: { version, label }, headers, wait: this.loadTime });
+      answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime });
     } catch (error) {
       if (isNewest && hasCode(error, "not_found")) this.setBase(0);
       throw error;
@@ -298,8 +298,7 @@ export class Agent {
 
   /** Yields the versions, newest first, up to `limit`. */
   versions(options: { limit?: number; labels?: Record<string, string> } = {}): AsyncGenerator<Version> {
-    const query = { label: labelQuery(options.labels) };
-    return this.db.pages<Version>(`versions/${this.name}`, "versions", query, options.limit);
+    return this.db.pages<Version>(`versions/${this.name}`, "versions", labelFilter(options.labels), options.limit);
   }
 
   /** @internal Returns the newest version, undefined if there is none. */

@@ -103,9 +103,18 @@ export function labelHeader(labels: Record<string, string> = {}): Record<string,
   return all.length > 0 ? { "Hawser-Label": all.join(", ") } : {};
 }
 
-/** Returns labels as parameters of a query. */
+/** Returns labels as the values of the query parameter `label`, which cannot express a key with "=". */
 export function labelQuery(labels: Record<string, string> = {}): string[] {
   return Object.entries(labels).map((label) => label.join("="));
+}
+
+/** @internal Returns the query of a filter. Only a key with "=" needs the parameter that older nodes reject. */
+export function labelFilter(labels: Record<string, string> = {}): { label: string[]; encoded_label: string[] } {
+  const all = Object.entries(labels);
+  return {
+    label: labelQuery(Object.fromEntries(all.filter(([key]) => !key.includes("=")))),
+    encoded_label: all.filter(([key]) => key.includes("=")).map((label) => label.map(encodeURIComponent).join("=")),
+  };
 }
 
 /**

@@ -34,6 +34,29 @@ test("a handle saves on top of what it loaded", async () => {
   assert.equal((await agent.save({ step: 4 }, { overwrite: true })).version, 4);
 });
 
+test("a filter finds a label with any characters", async () => {
+  const agent = hawser.agent("crew/labelled");
+  const saved: Record<string, string>[] = [
+    { "a=b": "c" },
+    { a: "b=c" },
+    { "a%3Db": "c" },
+    { a: "100%" },
+    { "dXNlcg==": "seen", step: "1" },
+    { "dXNlcg==": "seen", step: "2" },
+    { "a=+": "100%" },
+    { "a= ": "100%" },
+    { " ä=日本, ": " 😀&;#, b=c " },
+  ];
+  for (const [number, labels] of saved.entries()) await agent.save(number, { labels });
+  await agent.save("newest");
+  for (const [number, labels] of saved.entries()) {
+    const found = (await all(agent.versions({ labels }))).map((version) => version.labels);
+    assert.deepEqual(found, [labels]);
+    assert.equal(await agent.load({ labels }), number);
+    await agent.save("newest"); // a load with a filter does not move the handle
+  }
+});
+
 test("a handle loads only what is newer", async () => {
   const agent = hawser.agent("crew/reader");
   await assert.rejects(agent.loadNewer(), { code: "not_found" });

@@ -16,6 +16,7 @@ const (
 	FlagDataDir                = "data-dir"
 	FlagDir                    = "dir"
 	FlagDryRun                 = "dry-run"
+	FlagEncodedLabel           = "encoded-label"
 	FlagEncryptionKeyCommand   = "encryption-key-command"
 	FlagEncryptionKeyFile      = "encryption-key-file"
 	FlagExpectVersion          = "expect-version"

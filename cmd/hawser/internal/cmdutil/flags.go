@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/urfave/cli/v2"
 
@@ -76,25 +75,6 @@ func GlobalFlags() []cli.Flag {
 		},
 	}
 }
-
-// LabelsFromFlag parses the values of --label.
-func LabelsFromFlag(c *cli.Context) (map[string]string, error) {
-	labels := map[string]string{}
-	for _, label := range c.StringSlice(FlagLabel) {
-		// Keep trailing spaces, but drop a newline that a script may leave in the value.
-		key, value, found := strings.Cut(strings.TrimFunc(label, isControlSpace), "=")
-		if !found || key == "" {
-			return nil, UsageErrorf("--%s %q: expected KEY=VALUE", FlagLabel, label)
-		}
-		if first, isGiven := labels[key]; isGiven && first != value {
-			return nil, UsageErrorf("--%s: the key %q is given twice with different values", FlagLabel, key)
-		}
-		labels[key] = value
-	}
-	return labels, nil
-}
-
-func isControlSpace(r rune) bool { return unicode.IsControl(r) && unicode.IsSpace(r) }
 
 // CountTrue returns the number of true values.
 func CountTrue(choices ...bool) (n int) {

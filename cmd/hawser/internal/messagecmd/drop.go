@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -64,11 +63,6 @@ func runMessageDrop(env *cmdutil.Env, c *cli.Context) error {
 		// Print the message's labels before the drop, so that the user has them even if the
 		// response is lost or this process is killed.
 		cmdutil.Notef(env.Stderr, "hawser: the message is in %s; after the drop, this command sends it again:\n   %s\n", cmdutil.Escape(path), resendCommand(c, m, path))
-		for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
-			if strings.Contains(key, "=") {
-				cmdutil.Notef(env.Stderr, "hawser: warning: that command changes the label %q, because --%s cannot pass = in a key\n", key, cmdutil.FlagLabel)
-			}
-		}
 		if err := agent.DropMessage(ctx, number, client.Drop{Reason: c.String(cmdutil.FlagReason), Force: c.Bool(cmdutil.FlagForce)}); err != nil {
 			return err
 		}
@@ -108,7 +102,7 @@ func saveMessage(path string, m hawser.Message) error {
 func resendCommand(c *cli.Context, m hawser.Message, path string) hawser.Suggestion {
 	flags := []string{"--" + cmdutil.FlagFile, path}
 	for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
-		flags = append(flags, "--"+cmdutil.FlagLabel, key+"="+m.Labels[key])
+		flags = append(flags, cmdutil.LabelArguments(key, m.Labels[key])...)
 	}
 	return cmdutil.Suggest(c, "hawser message send", m.Agent.Name, flags...)
 }

@@ -51,6 +51,7 @@ func messageFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: cmdutil.FlagFile, Aliases: []string{"f"}, Usage: "read the message from `FILE`; - is stdin"},
 		&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "add the label `KEY=VALUE`; can be repeated"},
+		cmdutil.EncodedLabelFlag(),
 	}
 }
 
@@ -65,7 +66,7 @@ func readMessage(env *cmdutil.Env, c *cli.Context) (payload []byte, options []cl
 	if err != nil {
 		return nil, nil, err
 	}
-	in.AllowEmpty = len(c.StringSlice(cmdutil.FlagLabel)) > 0 // a message with labels may have an empty payload
+	in.AllowEmpty = len(labels) > 0 // a message with labels may have an empty payload
 	payload, err = in.Read()
 	return payload, options, err
 }

@@ -45,6 +45,7 @@ Examples:
 			&cli.BoolFlag{Name: flagOverwrite, Usage: "save regardless of the current head"},
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the save that printed this request `ID`, with the same state and arguments"},
 			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; can be repeated"},
+			cmdutil.EncodedLabelFlag(),
 			&cli.StringFlag{Name: "content-type", Usage: "record the content `TYPE` of the state"},
 			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "end the agent's current claim, and save"},

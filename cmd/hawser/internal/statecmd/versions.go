@@ -25,6 +25,7 @@ func VersionsCommand(env *cmdutil.Env) *cli.Command {
 		Flags: []cli.Flag{
 			cmdutil.LimitFlag(),
 			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "list only versions with the label `KEY=VALUE`; can be repeated"},
+			cmdutil.EncodedLabelFlag(),
 		},
 		Action: cmdutil.ListAction(env, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Version, error] {
 			labels, err := cmdutil.LabelsFromFlag(c)

@@ -29,7 +29,7 @@ from .hold import LONG_POLL, TTL, Hold, held, now
 from .message import ANSWERS, NO_MESSAGES, Message, Messages
 from .several import Saving, save_all
 from .streams import URL_TTL, StreamReader, StreamURL, sign
-from .version import LAST_SAVE, AgentInfo, Diff, Version, header_of
+from .version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of
 
 if TYPE_CHECKING:
     from ._http import Answer
@@ -323,11 +323,9 @@ class Agent:
         wait: float = 0,
     ) -> T:
         """Call ``read`` with a state and its content type, and return the result. Raise Unchanged if ``unless`` is the newest."""
-        query: dict[str, Any] = {}
+        query: dict[str, Any] = filter_of(label)
         if version is not None:
             query["version"] = version
-        if label:
-            query["label"] = [f"{key}={value}" for key, value in label.items()]
         headers = {"If-None-Match": f'"{unless}"'} if unless else None
         try:
             answer = self._db.call("GET", "state/" + self.name, query=query, headers=headers, wait=wait)
@@ -367,8 +365,7 @@ class Agent:
         Yields:
             The versions, newest first.
         """
-        query = {"label": [f"{key}={value}" for key, value in (label or {}).items()]}
-        return map(Version.of, self._db._pages("versions/" + self.name, "versions", query, limit))
+        return map(Version.of, self._db._pages("versions/" + self.name, "versions", filter_of(label), limit))
 
     def delete(self, *, purge: bool = False) -> None:
         """Delete the agent with all of its versions. :meth:`Agent.undelete` can restore it for 7 days.

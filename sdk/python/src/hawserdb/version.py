@@ -35,6 +35,17 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
     return {"Hawser-Label": ", ".join(_label_text(key, value) for key, value in labels.items())}
 
 
+def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:
+    """Encode labels as the query parameters of a filter. Only a key with "=" needs the parameter that older nodes reject."""
+    query: dict[str, list[str]] = {}
+    for key, value in (labels or {}).items():
+        if "=" in f"{key}":
+            query.setdefault("encoded_label", []).append(_label_text(f"{key}", f"{value}"))
+        else:
+            query.setdefault("label", []).append(f"{key}={value}")
+    return query
+
+
 @functools.lru_cache(256)  # most saves repeat the labels of earlier ones
 def _label_text(key: str, value: str) -> str:
     return f"{quote(key, safe='')}={quote(value, safe='')}"
