@@ -207,6 +207,9 @@ type Status struct {
 	// BackupIncrementalEvery is the interval between scheduled increments, or 0 if they are disabled.
 	// BackupLag is the age of the oldest change that no scheduled backup contains, or 0.
 	BackupIncrementalEvery, BackupLag time.Duration
+	// RetentionPausedUntil is the cluster time at which retention resumes after a full restore or a
+	// recovery. It is zero if retention is not paused. A cluster below feature level 5 never pauses.
+	RetentionPausedUntil time.Time
 }
 
 // Condition is a current problem of a node or of the cluster.
@@ -228,7 +231,7 @@ func conditionFromProto(m *hawserv1.Condition) Condition {
 
 func statusFromProto(m *hawserv1.StatusResponse) Status {
 	h := m.GetHeader()
-	s := Status{
+	return Status{
 		Self:          memberFromProto(m.GetSelf()),
 		Members:       convert(m.GetMembers(), memberFromProto),
 		Ready:         m.GetReady(),
@@ -253,14 +256,10 @@ func statusFromProto(m *hawserv1.StatusResponse) Status {
 		BackupLag:     m.GetBackupLag().AsDuration(),
 
 		BackupIncrementalEvery: m.GetBackupIncrementalEvery().AsDuration(),
+		RetentionPausedUntil:   optionalTime(m.GetRetentionPausedUntil()),
+		MachineTime:            optionalTime(h.GetMachineTime()),
+		StartedAt:              optionalTime(m.GetStartedAt()),
 	}
-	if t := h.GetMachineTime(); t != nil {
-		s.MachineTime = t.AsTime()
-	}
-	if t := m.GetStartedAt(); t != nil {
-		s.StartedAt = t.AsTime()
-	}
-	return s
 }
 
 func memberFromProto(m *hawserv1.Member) Member {

@@ -7,6 +7,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
@@ -22,6 +24,8 @@ type Pruning struct {
 	// versions.
 	Agents, Versions uint64
 	Bytes            int64
+	// PausedUntil is as in [EffectiveRetention]. The policy removes nothing during the pause.
+	PausedUntil time.Time
 }
 
 // EffectiveRetention describes the retention rules that apply to a prefix, and their origin.
@@ -31,6 +35,9 @@ type EffectiveRetention struct {
 	Source *hawser.Policy
 	// Policies lists all policies of the namespace, sorted by prefix.
 	Policies []hawser.Policy
+	// PausedUntil is the cluster time at which retention resumes after a full restore or a recovery.
+	// It is zero if retention is not paused.
+	PausedUntil time.Time
 }
 
 // SetRetention sets the retention rules for the agents in the client's namespace whose names start
@@ -82,7 +89,7 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.workTime)
 	defer cancel()
 	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // budget derives from ctx
-	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes())}, err
+	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes()), PausedUntil: optionalTime(resp.GetPausedUntil())}, err
 }
 
 // Retention returns the rules that apply to the agents under prefix, or to the namespace if prefix
@@ -98,12 +105,34 @@ func (c *Client) Retention(ctx context.Context, prefix string, opts ...ReadOptio
 	if err != nil {
 		return EffectiveRetention{}, err
 	}
-	r := EffectiveRetention{Rules: wire.RulesFromProto(resp.GetRules()), Policies: convert(resp.GetPolicies(), policyFromProto)}
+	r := EffectiveRetention{
+		Rules: wire.RulesFromProto(resp.GetRules()), Policies: convert(resp.GetPolicies(), policyFromProto), PausedUntil: optionalTime(resp.GetPausedUntil()),
+	}
 	if resp.GetSource() != nil {
 		source := policyFromProto(resp.GetSource())
 		r.Source = &source
 	}
 	return r, nil
+}
+
+// ResumeRetention ends the pause of retention that follows a full restore or a recovery, in all
+// namespaces. The cluster then permanently removes the agents and versions that the policies do not
+// keep. ResumeRetention is idempotent, and reports whether retention was paused. After an internal
+// retry, it may report false although it ended the pause.
+//
+// Errors: hawser.ErrUnimplemented from nodes of 0.3.0 and earlier, and hawser.ErrOutcomeUnknown,
+// after which the call should be repeated.
+func (c *Client) ResumeRetention(ctx context.Context) (wasPaused bool, err error) {
+	resp, err := hawserv1.NewStateClient(c.change("resume retention", "")).ResumeRetention(ctx, &hawserv1.ResumeRetentionRequest{})
+	return resp.GetWasPaused(), err
+}
+
+// optionalTime returns the time in t, or the zero time if t is nil.
+func optionalTime(t *timestamppb.Timestamp) time.Time {
+	if t == nil {
+		return time.Time{}
+	}
+	return t.AsTime()
 }
 
 func policyFromProto(m *hawserv1.RetentionPolicy) hawser.Policy {

@@ -59,7 +59,7 @@ func (n *Node) openComponents() error {
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
 		StorageFull: n.storageFull.Load, Held: n.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
-		ElectionReason: n.electionReason,
+		ElectionReason: n.electionReason, IsLevelRising: func() bool { return n.upgrade().IsRising() },
 	})
 	n.replica.proposer = n.proposer
 	readClient := readindex.RPCClient{Port: n.port, Self: n.id, Leader: n.replica.Leader}

@@ -77,6 +77,9 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	if tx.State.Level < table.Level2 {
 		return tx.Result(), nil
 	}
+	if err := finishRecovery(tx); err != nil {
+		return table.Result{}, err
+	}
 	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
 }
 
@@ -97,6 +100,9 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 		if err := (queue.Index{Tx: tx}).StartBackfill(hawser.AgentID{}); err != nil {
 			return table.Result{}, err
 		}
+	}
+	if err := finishRecovery(tx); err != nil {
+		return table.Result{}, err
 	}
 	return tx.Result(), audit.AddFacts(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
 }
@@ -145,8 +151,9 @@ func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
 
 // Succeed assigns the state to a new cluster that replaces the old cluster, so that clients switch
 // as they do after [Continue]. All data is kept, but anything bound to a generation, such as a
-// claim, ends. Succeed writes directly, without a log entry. Call it only on a copy of the state on
-// which Raft is not running.
+// claim, ends. Retention is paused as after a restore, once the new cluster has a leader and is at
+// [table.Level5]. Succeed writes directly, without a log entry. Call it only on a copy of the state
+// on which Raft is not running.
 func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -171,9 +178,29 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	defer m.releaseOrLog(s)
 	batch := s.db.NewBatch()
 	p.put(batch, before)
+	batch.Set([]byte(recoveredKey), []byte{table.StoredFormat})
 	if err := batch.Commit(); err != nil {
 		return m.stop(err)
 	}
 	m.publish(&p)
 	return s.db.Flush()
+}
+
+// recoveredKey marks a state that [Machine.Succeed] has assigned to a new cluster. The state's clock
+// is as old as its data, so the time of the recovery is known only from a later log entry. Earlier
+// releases ignore the key.
+const recoveredKey = "mrecovered"
+
+// finishRecovery treats a recovered state like a restored one, at the first call at which the feature
+// level allows it.
+func finishRecovery(tx *table.Tx) error {
+	if tx.State.Level < table.Level5 {
+		return nil
+	}
+	mark, err := tx.Get([]byte(recoveredKey))
+	if mark != nil {
+		tx.Drop([]byte(recoveredKey))
+		history.MarkRestored(&tx.State)
+	}
+	return err
 }

@@ -131,6 +131,7 @@ var (
 		&queue.Backfill{Agents: []hawser.AgentID{sampleSave.Agent}, Scope: sampleSave.Agent, Serial: 300, After: sampleSave.Agent},
 		&history.ReplaceFor{Agent: sampleSave.Agent, Replace: history.Replace{Segment: 300, Position: 301, Stamp: 302, Content: sampleSave.Content}},
 		&history.EraseFor{Agent: sampleSave.Agent, Erase: history.Erase{Segment: 300, Stamp: 301, From: 302, To: 303, Same: []byte("s"), Content: sampleSave.Content}},
+		&history.ResumeRetention{},
 		&history.SendCreating{SendMessage: inbox.SendMessage{Agent: sampleSave.Agent, Payload: []byte("p"), From: "f", Fence: 300}},
 		&history.Save{
 			Agent: sampleSave.Agent, Force: true, Content: sampleSave.Content,

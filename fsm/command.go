@@ -120,6 +120,7 @@ var commandTypes = [...]struct {
 	76: {table.Level4, newCommand[stream.SetKey]},
 	77: {table.Level4, newCommand[history.ReplaceFor]},
 	78: {table.Level4, newCommand[history.EraseFor]},
+	79: {table.Level5, newCommand[history.ResumeRetention]},
 }
 
 func newCommand[T any, P interface {

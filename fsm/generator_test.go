@@ -26,7 +26,7 @@ import (
 func randomLog(t *testing.T, rng *rand.Rand, n int) []fsm.Entry {
 	t.Helper()
 	g := newGenerator(t, rng)
-	g.newer = true
+	g.newer, g.restores = true, rng.IntN(3) == 0
 	return g.log(n)
 }
 
@@ -68,6 +68,9 @@ type generator struct {
 	// newer lets the generator produce commands of feature level 2. raised is set once it has
 	// generated the first such command.
 	newer, raised bool
+	// restores makes the generator begin with the restore of an empty archive, which pauses
+	// retention.
+	restores bool
 	// marks counts the states that generated votes have carried. The generator uses it to give each
 	// such state a unique marker.
 	marks int
@@ -118,6 +121,16 @@ func (g *generator) commands() []fsm.Command {
 }
 
 func (g *generator) fresh() []fsm.Command {
+	if g.restores {
+		g.restores, g.raised = false, true
+		return []fsm.Command{
+			&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{7}, Generation: 77}, &fsm.RaiseLevel{Level: fsm.MaxLevel},
+			&history.ImportStart{Archive: hawser.Hash{1}}, &history.ImportEnd{Archive: hawser.Hash{1}},
+		}
+	}
+	if g.newer && g.model.level >= table.Level5 && g.rng.IntN(150) == 0 {
+		return []fsm.Command{&history.ResumeRetention{}}
+	}
 	id := g.name()
 	a := g.model.agent(id)
 	q := history.Request{Nonce: nonce(fmt.Sprint(g.rng.Uint64())), Seen: a.head(), Generation: g.model.generation}

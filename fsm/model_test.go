@@ -41,6 +41,7 @@ type model struct {
 	// retention is the model's copy of State.Retention. A Prune command must carry this value to be
 	// accepted.
 	retention uint64
+	isPaused  bool // retention is paused
 	cuts      map[hawser.AgentID]*modelCut
 	level     uint32
 }
@@ -157,7 +158,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 	before := m.revision
 	switch c := c.(type) {
 	case *fsm.LeaderStart:
-		m.generation, m.coordination.term = c.Generation, c.Term
+		m.generation, m.coordination.term = max(m.generation, c.Generation), c.Term
 	case *fsm.RaiseLevel:
 		m.level = max(m.level, c.Level)
 	case *history.Save:
@@ -211,6 +212,14 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 			v.bad = true
 			m.revision++
 			m.retention = m.revision
+		}
+	case *history.ImportEnd: // of an empty archive
+		m.revision++
+		m.retention, m.isPaused, m.generation = m.revision, true, max(m.generation, uint64(m.time/1e9))
+	case *history.ResumeRetention:
+		if repeated = !m.isPaused; m.isPaused {
+			m.revision++
+			m.retention, m.isPaused = m.revision, false
 		}
 	case *history.Prune:
 		code = m.prune(c)
@@ -308,7 +317,7 @@ func (m *model) copy(id, source hawser.AgentID, number uint64, n modelNumber) (h
 func (m *model) prune(c *history.Prune) hawser.Code {
 	a := m.agent(c.Agent)
 	switch {
-	case c.Stamp != m.retention:
+	case c.Stamp != m.retention || m.isPaused:
 		return hawser.CodeRefused
 	case a.live == 0:
 		return hawser.CodeNotFound

@@ -47,7 +47,7 @@ func TestMachine_OneLogOneDigest(t *testing.T) {
 func TestMachine_Model(t *testing.T) {
 	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
-	g.newer = true
+	g.newer, g.restores = true, seed%2 == 0
 	done := map[string]int{}
 	for n := range 600 {
 		for _, c := range g.commands() {

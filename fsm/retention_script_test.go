@@ -21,6 +21,7 @@ import (
 //	retention NS PREFIX|. [last=N] [within=SECONDS] [hourly=N] [daily=N] [weekly=N] [idle=SECONDS] | remove
 //	idle AGENT HEAD [stamp=N]
 //	tombs AGENT before=SECONDS
+//	resume
 //	the commands of parseImportCommand
 func parsePolicyCommand(words []string, values map[string]uint64) fsm.Command {
 	switch words[0] {
@@ -39,13 +40,15 @@ func parsePolicyCommand(words []string, values map[string]uint64) fsm.Command {
 		return &history.Expire{Agent: agentID(words[1]), Head: head, Stamp: values["stamp"], Nonce: nonce("idle")}
 	case "tombs":
 		return &history.PruneTombstones{Agents: []hawser.AgentID{agentID(words[1])}, Before: int64(values["before"]) * int64(time.Second)}
+	case "resume":
+		return &history.ResumeRetention{}
 	}
 	return parseImportCommand(words, values)
 }
 
 // askPolicies runs one of these script queries:
 //
-//	policies · retention AGENT · idle now=SECONDS · due AGENT now=SECONDS · scan now=SECONDS · tombs before=SECONDS
+//	policies · retention AGENT · idle now=SECONDS · due AGENT now=SECONDS · scan now=SECONDS · tombs before=SECONDS · paused
 //	the queries of askImport
 func (s *script) askPolicies(d *datadriven.TestData, v *fsm.View) string {
 	a := args{d}
@@ -85,6 +88,11 @@ func (s *script) askPolicies(d *datadriven.TestData, v *fsm.View) string {
 	case "tombs":
 		ids, err := v.Tombstones(time.Unix(a.number("before", 0), 0), 0)
 		return fmt.Sprintf("%v%s\n", ids, suffix(err))
+	case "paused":
+		if until := v.Info().RetentionPausedUntil; !until.IsZero() {
+			return "until " + until.Format(time.DateTime) + "\n"
+		}
+		return "no\n"
 	}
 	return askImport(d, v)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/storage/engine"
@@ -60,13 +61,16 @@ type Info struct {
 	// Limits counts the changes to the limits of identities and namespaces. It is 0 if no limit was
 	// ever set.
 	Limits uint64
+	// RetentionPausedUntil is the cluster time at which retention is due to resume after a restore or
+	// a recovery. It is zero if retention is not paused.
+	RetentionPausedUntil time.Time
 }
 
 func infoOf(s *table.State) Info {
 	return Info{
 		ClusterID: s.Cluster, Continues: s.Continues, Generation: hawser.Generation(s.Generation), Revision: hawser.Revision(s.Revision),
 		Time: table.Unix(s.Time), Level: s.Level, Agents: s.Agents, LeaderTerm: s.LeaderTerm, LeaderNode: s.LeaderNode, Importing: s.Importing,
-		Limits: s.Limits,
+		Limits: s.Limits, RetentionPausedUntil: history.PausedUntil(s),
 	}
 }
 

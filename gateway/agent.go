@@ -316,3 +316,8 @@ func (s *Server) removeRetention(ctx context.Context, in *changeRetentionRequest
 	p, err := in.client.RemoveRetention(ctx, in.Prefix, in.options()...)
 	return new(jsonview.OfPruning(p, in.DryRun)), err
 }
+
+func (s *Server) resumeRetention(ctx context.Context, _ *struct{}) (*jsonview.Resumed, error) {
+	wasPaused, err := s.client.ResumeRetention(ctx)
+	return &jsonview.Resumed{WasPaused: wasPaused}, err
+}

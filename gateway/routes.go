@@ -77,6 +77,7 @@ var routes = []route{
 	on("GET", "/v1/retention", "Retention", http.StatusOK, "Show the retention policy", (*Server).retention),
 	on("PUT", "/v1/retention", "SetRetention", http.StatusOK, "Set a retention policy", (*Server).setRetention, hawser.CodeRefused, hawser.CodeOutcomeUnknown),
 	on("DELETE", "/v1/retention", "SetRetention", http.StatusOK, "Remove the retention policy of a prefix", (*Server).removeRetention, hawser.CodeNotFound, hawser.CodeOutcomeUnknown),
+	on("POST", "/v1/retention/resume", "ResumeRetention", http.StatusOK, "Resume retention, which is paused after a restore", (*Server).resumeRetention, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/cluster", "Status", http.StatusOK, "Show this node and its cluster", (*Server).status),
 	on("GET", "/v1/cluster/history", "History", http.StatusOK, "List the history of automatic changes to nodes and agents", (*Server).moments),
 	on("GET", "/v1/cluster/trend", "Trend", http.StatusOK, "Show save counts, save latency and disk usage for the last day", (*Server).trend),

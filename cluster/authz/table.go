@@ -173,6 +173,7 @@ var Table = []Row{
 	prefixRow[*hawserv1.VerifyRequest](hawserv1.State_Verify_FullMethodName, auth.Read),
 	prefixRow[*hawserv1.SetRetentionRequest](hawserv1.State_SetRetention_FullMethodName, auth.Operate),
 	prefixRow[*hawserv1.RetentionRequest](hawserv1.State_Retention_FullMethodName, auth.Read),
+	whole(hawserv1.State_ResumeRetention_FullMethodName, auth.Operate, ofCluster),
 
 	on(hawserv1.Coordination_OpenLease_FullMethodName, auth.Write, "any agent", func(q *permissionCheck, _ *hawserv1.OpenLeaseRequest) { q.somewhere(auth.Write, "") }).forSome(ofAll),
 	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only the identity that opened the lease", func(q *permissionCheck, _ *hawserv1.EndLeaseRequest) {

@@ -64,6 +64,10 @@ func (u *Upgrade) Due() uint32 {
 	return u.Supported
 }
 
+// IsRising reports whether the cluster adopts a higher feature level once its silent members
+// respond, provided that they run this version.
+func (u *Upgrade) IsRising() bool { return u.Supported > u.Level && len(u.holders) == 0 }
+
 // CheckUpgraded returns an error unless every member is known to run this version.
 func (u *Upgrade) CheckUpgraded() error {
 	switch {

@@ -87,6 +87,9 @@ type Config struct {
 	// Held returns an error while commands other than fsm.CheckDigest must be rejected. It must
 	// return quickly. May be nil.
 	Held func() error
+	// IsLevelRising reports whether the cluster is going to raise its feature level without an
+	// operator's command. It must return quickly. May be nil.
+	IsLevelRising func() bool
 	// Note returns the audit log record for a command, or nil if the command is not audited. It is
 	// called only once the cluster has reached [table.Level2], and must return quickly. May be nil.
 	Note func(ctx context.Context, c fsm.Command) *audit.Note

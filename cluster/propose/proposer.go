@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
@@ -124,6 +125,9 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	if err := fsm.CheckLevel(c, level); err != nil {
 		return fsm.Result{}, err
 	}
+	if err := p.checkImport(c, level); err != nil {
+		return fsm.Result{}, err
+	}
 	var note *audit.Note
 	if level >= table.Level2 && p.cfg.Note != nil {
 		note = p.cfg.Note(ctx, c)
@@ -188,6 +192,16 @@ func (p *Proposer) held(c fsm.Command) error {
 		return nil
 	}
 	return p.cfg.Held()
+}
+
+// checkImport rejects the start of an import until a new cluster has raised its feature level.
+// Retention would not be paused after an import that ended at an earlier level.
+func (p *Proposer) checkImport(c fsm.Command, level uint32) error {
+	if _, isStart := c.(*history.ImportStart); !isStart || level >= table.Level5 || p.cfg.IsLevelRising == nil || !p.cfg.IsLevelRising() {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeUnavailable, "import", "",
+		"the cluster is still at feature level %d, which rises once every member responds; start all nodes, and retry", level)
 }
 
 func (p *Proposer) encode(c fsm.Command, note *audit.Note, size int) *proposal {

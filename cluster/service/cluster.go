@@ -27,7 +27,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 		return &hawserv1.StatusResponse{Header: &hawserv1.Header{}, Self: &hawserv1.Member{}, Reason: s.waiting()}, nil
 	}
 	resp := b.Describe()
-	resp.Header = b.nodeHeader()
+	resp.Header, resp.RetentionPausedUntil = b.nodeHeader(), pausedUntil(b.Machine.Info())
 	if !r.GetAlone() && !isForwarded(ctx) {
 		conditions, silent := b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())
 		resp.Conditions = append(resp.Conditions, conditions...)

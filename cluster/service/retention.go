@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -26,7 +27,7 @@ func (s *Service) SetRetention(ctx context.Context, r *hawserv1.SetRetentionRequ
 		return s.tryRetention(ctx, policy)
 	}
 	return execute(ctx, s, r, "retention", policy.Prefix, policy, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.SetRetentionResponse {
-		return &hawserv1.SetRetentionResponse{Header: h}
+		return &hawserv1.SetRetentionResponse{Header: h, PausedUntil: pausedUntil(s.backend.Load().Machine.Info())}
 	})
 }
 
@@ -60,7 +61,7 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 // tryRetention performs a dry run, and totals the data that policy would remove now.
 func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
 	return query(ctx, s, nil, func(q reader) (*hawserv1.SetRetentionResponse, error) {
-		resp := &hawserv1.SetRetentionResponse{Header: q.header}
+		resp := &hawserv1.SetRetentionResponse{Header: q.header, PausedUntil: pausedUntil(q.Info())}
 		var after hawser.AgentID
 		for more := true; more; {
 			if err := ctx.Err(); err != nil {
@@ -97,7 +98,7 @@ func (s *Service) Retention(ctx context.Context, r *hawserv1.RetentionRequest) (
 		if err != nil {
 			return nil, err
 		}
-		resp := &hawserv1.RetentionResponse{Header: q.header, Rules: wire.RulesToProto(rules)}
+		resp := &hawserv1.RetentionResponse{Header: q.header, Rules: wire.RulesToProto(rules), PausedUntil: pausedUntil(q.Info())}
 		for _, p := range policies {
 			resp.Policies = append(resp.Policies, policyToProto(p))
 		}
@@ -106,6 +107,21 @@ func (s *Service) Retention(ctx context.Context, r *hawserv1.RetentionRequest) (
 		}
 		return resp, nil
 	})
+}
+
+// ResumeRetention implements hawserv1.StateServer. It is idempotent.
+func (s *Service) ResumeRetention(ctx context.Context, r *hawserv1.ResumeRetentionRequest) (*hawserv1.ResumeRetentionResponse, error) {
+	return execute(ctx, s, r, "resume retention", "", &history.ResumeRetention{}, func(h *hawserv1.Header, res fsm.Result) *hawserv1.ResumeRetentionResponse {
+		return &hawserv1.ResumeRetentionResponse{Header: h, WasPaused: !res.Repeated}
+	})
+}
+
+// pausedUntil returns the time at which retention resumes, or nil if retention is not paused.
+func pausedUntil(info fsm.Info) *timestamppb.Timestamp {
+	if info.RetentionPausedUntil.IsZero() {
+		return nil
+	}
+	return timestamppb.New(info.RetentionPausedUntil)
 }
 
 func policyToProto(p hawser.Policy) *hawserv1.RetentionPolicy {

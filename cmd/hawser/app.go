@@ -113,6 +113,7 @@ func allCommands(env *cmdutil.Env) []*cli.Command {
 		cmdutil.Group("retention", "show and set retention policies",
 			statecmd.RetentionShowCommand(env),
 			statecmd.RetentionSetCommand(env),
+			statecmd.RetentionResumeCommand(env),
 		),
 		cmdutil.Group("cluster", "inspect and manage the cluster and its nodes",
 			cmdutil.Offline(authcmd.ClusterPrepareCommand(env)),

@@ -34,4 +34,7 @@
 // [ImportEnd] load them into an empty machine. An item that is inconsistent with earlier items is
 // rejected, and fails the import. Until the import ends, other commands and reads of agents are
 // rejected with hawser.ErrUnavailable.
+//
+// From feature level 5 on, the end of an import pauses retention: [Prune], [Expire] and
+// [PruneTombstones] are rejected until [ResumeRetention].
 package history

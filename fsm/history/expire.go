@@ -63,6 +63,9 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidAgent(e.Agent) || e.Head == 0 {
 		return c.Refuse(table.Invalid("expire", "no version specified"))
 	}
+	if c.State.RetentionPaused {
+		return c.Refuse(pausedError("expire"))
+	}
 	a, err := c.Agent(e.Agent)
 	if err != nil {
 		return table.Result{}, err

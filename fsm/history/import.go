@@ -278,7 +278,7 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	c.State.Generation = max(c.State.Generation, rec.generation+1, uint64(c.State.Time)/uint64(time.Second))
 	c.State.Revision = max(c.State.Revision, rec.revision) + 1
 	if c.State.Level >= table.Level5 {
-		c.State.Restored = c.State.Time
+		MarkRestored(&c.State)
 	}
 	c.State.Retention = c.State.Revision
 	c.State.Trimmed = c.State.Revision

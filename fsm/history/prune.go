@@ -52,6 +52,9 @@ func (p *Prune) Apply(tx *table.Tx) (table.Result, error) {
 	if err := p.check(); err != nil {
 		return c.Refuse(err)
 	}
+	if c.State.RetentionPaused {
+		return c.Refuse(pausedError("prune"))
+	}
 	if p.Stamp != c.State.Retention {
 		return c.Refuse(&hawser.Error{Code: hawser.CodeRefused, Op: "prune", Key: p.Agent.String(), Msg: "a retention policy has changed, or a version was marked bad"})
 	}

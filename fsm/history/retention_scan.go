@@ -32,11 +32,11 @@ type Prunable struct {
 	Versions, Bytes uint64
 }
 
-// add adds a prunable version to p. In a dry run it updates only the totals, not the ranges.
+// add adds a prunable version to p. If s.totalsOnly is set, it does not update the ranges.
 func (s *retentionScan) add(p *Prunable, v candidate) {
 	p.Versions++
 	p.Bytes += v.bytes
-	if s.try != nil {
+	if s.totalsOnly {
 		return
 	}
 	if n := len(p.Ranges); n > 0 {
@@ -81,6 +81,11 @@ func (v *View) PruneScan(after hawser.AgentID, limit int, now time.Time) (items 
 	return v.pruneScan(retentionScan{v: v, now: now}, after, limit)
 }
 
+// PruneCount is like PruneScan, but its items have complete totals and no ranges.
+func (v *View) PruneCount(after hawser.AgentID, limit int, now time.Time) (items []Prunable, last hawser.AgentID, more bool, err error) {
+	return v.pruneScan(retentionScan{v: v, now: now, totalsOnly: true}, after, limit)
+}
+
 // PruneDryRun is like PruneScan, as if the policy for prefix were set to rules, or removed if rules
 // is nil. It covers only the agents that the policy would apply to or applied to. The items have
 // totals but no ranges.
@@ -88,7 +93,7 @@ func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, af
 	items []Prunable, last hawser.AgentID, more bool, err error,
 ) {
 	prefix = strings.TrimSuffix(prefix, "/")
-	return v.pruneScan(retentionScan{v: v, now: now, try: &hawser.AgentID{Namespace: namespace, Name: prefix}, rules: rules}, after, limit)
+	return v.pruneScan(retentionScan{v: v, now: now, try: &hawser.AgentID{Namespace: namespace, Name: prefix}, rules: rules, totalsOnly: true}, after, limit)
 }
 
 // retentionScan holds the state of one search for prunable versions.
@@ -101,6 +106,8 @@ type retentionScan struct {
 	policies policies
 	try      *hawser.AgentID
 	rules    *hawser.Retention
+	// totalsOnly is set if the scan counts the prunable versions without listing them.
+	totalsOnly bool
 	// reads counts the records that were read.
 	reads int
 }

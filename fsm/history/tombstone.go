@@ -40,6 +40,9 @@ func (p *PruneTombstones) Apply(tx *table.Tx) (table.Result, error) {
 	if len(p.Agents) > maxTombstones {
 		return c.Refuse(table.Invalid("prune tombs", fmt.Sprintf("more than %d agents", maxTombstones)))
 	}
+	if c.State.RetentionPaused {
+		return c.Refuse(pausedError("prune tombs"))
+	}
 	res := c.Result()
 	for _, id := range p.Agents {
 		if !table.ValidAgent(id) {

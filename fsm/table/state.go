@@ -37,12 +37,15 @@ type State struct {
 	// Served counts the agent name prefixes that are registered as queues with queue.Serve. It is
 	// stored from [Level4] on.
 	Served uint64
-	// Restored is the cluster time at which a full restore ended, or 0 if there was none. It is stored
-	// from [Level5] on.
+	// Restored is the cluster time at which the cluster began to serve after its latest full restore
+	// or recovery, or 0 if there was none. It is stored from [Level5] on.
 	Restored int64
 	// Continued is the cluster time at which a restored cluster began to continue another cluster,
 	// or 0. It is stored from [Level5] on.
 	Continued int64
+	// RetentionPaused is set from the time Restored until retention is resumed. It is stored from
+	// [Level5] on.
+	RetentionPaused bool
 }
 
 // Fields implements [Record]. The format and level come first in every format, so that an old
@@ -76,6 +79,7 @@ func (s *State) optionalFields(f *Fields) {
 		f.Uint(&s.Served)
 		if f.More(hasLevel5()) {
 			f.Int(&s.Restored, &s.Continued)
+			f.Bool(&s.RetentionPaused)
 			f.Check(hasLevel5())
 		}
 		f.Check(hasLevel4())

@@ -350,9 +350,11 @@ type StatusResponse struct {
 	BackupIncrementalEvery *durationpb.Duration `protobuf:"bytes,18,opt,name=backup_incremental_every,json=backupIncrementalEvery,proto3" json:"backup_incremental_every,omitempty"`
 	// The age of the oldest change that no scheduled backup contains. Absent if there is no such
 	// change, or no schedule.
-	BackupLag     *durationpb.Duration `protobuf:"bytes,19,opt,name=backup_lag,json=backupLag,proto3" json:"backup_lag,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BackupLag *durationpb.Duration `protobuf:"bytes,19,opt,name=backup_lag,json=backupLag,proto3" json:"backup_lag,omitempty"`
+	// The cluster time at which retention resumes after a restore. Absent if it is not paused.
+	RetentionPausedUntil *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=retention_paused_until,json=retentionPausedUntil,proto3" json:"retention_paused_until,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -514,6 +516,13 @@ func (x *StatusResponse) GetBackupIncrementalEvery() *durationpb.Duration {
 func (x *StatusResponse) GetBackupLag() *durationpb.Duration {
 	if x != nil {
 		return x.BackupLag
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetRetentionPausedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RetentionPausedUntil
 	}
 	return nil
 }
@@ -2730,7 +2739,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"free_bytes\x18\f \x01(\x04R\tfreeBytes\x12\x18\n" +
 	"\aversion\x18\r \x01(\tR\aversion\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
-	"\x05alone\x18\x01 \x01(\bR\x05alone\"\xc9\x06\n" +
+	"\x05alone\x18\x01 \x01(\bR\x05alone\"\x9b\a\n" +
 	"\x0eStatusResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12%\n" +
 	"\x04self\x18\x02 \x01(\v2\x11.hawser.v1.MemberR\x04self\x12+\n" +
@@ -2759,7 +2768,8 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"backupKeep\x12S\n" +
 	"\x18backup_incremental_every\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\x16backupIncrementalEvery\x128\n" +
 	"\n" +
-	"backup_lag\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\tbackupLag\"\x95\x01\n" +
+	"backup_lag\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\tbackupLag\x12P\n" +
+	"\x16retention_paused_until\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\x14retentionPausedUntil\"\x95\x01\n" +
 	"\tCondition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x12\n" +
@@ -3018,78 +3028,79 @@ var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	39, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
 	39, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
 	39, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
-	38, // 12: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	37, // 13: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
-	2,  // 14: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	40, // 15: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	37, // 16: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	40, // 17: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	37, // 18: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	40, // 19: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	37, // 20: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	37, // 21: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
-	37, // 22: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
-	39, // 23: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
-	18, // 24: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
-	37, // 25: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	41, // 26: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	38, // 27: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 28: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	37, // 29: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	23, // 30: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	25, // 31: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	38, // 32: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	24, // 33: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	39, // 34: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	25, // 35: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	37, // 36: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	41, // 37: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	38, // 38: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 39: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	37, // 40: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	30, // 41: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	38, // 42: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	42, // 43: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	38, // 44: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	38, // 45: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	31, // 46: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	31, // 47: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	41, // 48: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	37, // 49: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	32, // 50: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	31, // 51: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	37, // 52: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	3,  // 53: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 54: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 55: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 56: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 57: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 58: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	19, // 59: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	21, // 60: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	26, // 61: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	28, // 62: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	16, // 63: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
-	33, // 64: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	35, // 65: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 66: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 67: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 68: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 69: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 70: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 71: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	20, // 72: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	22, // 73: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	27, // 74: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	29, // 75: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	17, // 76: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
-	34, // 77: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	36, // 78: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	66, // [66:79] is the sub-list for method output_type
-	53, // [53:66] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	38, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
+	38, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	37, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	2,  // 15: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
+	40, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	37, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	40, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	37, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	40, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	37, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	37, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	37, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
+	39, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
+	18, // 25: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
+	37, // 26: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	41, // 27: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	38, // 28: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 29: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	37, // 30: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	23, // 31: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	25, // 32: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	38, // 33: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	24, // 34: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	39, // 35: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	25, // 36: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	37, // 37: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	41, // 38: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	38, // 39: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 40: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	37, // 41: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	30, // 42: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	38, // 43: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	42, // 44: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	38, // 45: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	38, // 46: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	31, // 47: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	31, // 48: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	41, // 49: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	37, // 50: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	32, // 51: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	31, // 52: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	37, // 53: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	3,  // 54: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 55: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 56: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 57: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 58: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 59: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	19, // 60: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	21, // 61: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	26, // 62: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	28, // 63: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 64: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	33, // 65: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	35, // 66: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 67: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 68: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 69: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 70: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 71: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 72: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	20, // 73: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	22, // 74: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	27, // 75: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	29, // 76: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 77: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	34, // 78: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	36, // 79: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	67, // [67:80] is the sub-list for method output_type
+	54, // [54:67] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }

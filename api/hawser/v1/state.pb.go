@@ -3659,9 +3659,12 @@ type SetRetentionResponse struct {
 	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// For a dry run, the number of agents that would lose versions, the number of those versions, and
 	// their stored size. Less space is freed if they share content with other versions.
-	Agents        uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
-	Versions      uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
-	Bytes         uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Agents   uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
+	Versions uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
+	Bytes    uint64 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// Set while retention is paused after a restore. The policy removes nothing before this time,
+	// unless retention is resumed earlier.
+	PausedUntil   *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3722,6 +3725,13 @@ func (x *SetRetentionResponse) GetBytes() uint64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *SetRetentionResponse) GetPausedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PausedUntil
+	}
+	return nil
 }
 
 type RetentionRequest struct {
@@ -3793,8 +3803,10 @@ type RetentionResponse struct {
 	Policies []*RetentionPolicy `protobuf:"bytes,2,rep,name=policies,proto3" json:"policies,omitempty"`
 	// rules holds the rules that apply to the requested prefix, and source is the policy that
 	// supplies them. source is absent if the default rules apply.
-	Rules         *RetentionRules  `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
-	Source        *RetentionPolicy `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	Rules  *RetentionRules  `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
+	Source *RetentionPolicy `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	// The cluster time at which retention resumes after a restore. Absent if it is not paused.
+	PausedUntil   *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=paused_until,json=pausedUntil,proto3" json:"paused_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3855,6 +3867,102 @@ func (x *RetentionResponse) GetSource() *RetentionPolicy {
 		return x.Source
 	}
 	return nil
+}
+
+func (x *RetentionResponse) GetPausedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PausedUntil
+	}
+	return nil
+}
+
+type ResumeRetentionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeRetentionRequest) Reset() {
+	*x = ResumeRetentionRequest{}
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeRetentionRequest) ProtoMessage() {}
+
+func (x *ResumeRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeRetentionRequest.ProtoReflect.Descriptor instead.
+func (*ResumeRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{52}
+}
+
+type ResumeRetentionResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Set if this request ended a pause.
+	WasPaused     bool `protobuf:"varint,2,opt,name=was_paused,json=wasPaused,proto3" json:"was_paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResumeRetentionResponse) Reset() {
+	*x = ResumeRetentionResponse{}
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResumeRetentionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResumeRetentionResponse) ProtoMessage() {}
+
+func (x *ResumeRetentionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResumeRetentionResponse.ProtoReflect.Descriptor instead.
+func (*ResumeRetentionResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *ResumeRetentionResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ResumeRetentionResponse) GetWasPaused() bool {
+	if x != nil {
+		return x.WasPaused
+	}
+	return false
 }
 
 var File_hawser_v1_state_proto protoreflect.FileDescriptor
@@ -4140,21 +4248,28 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12/\n" +
 	"\x05rules\x18\x03 \x01(\v2\x19.hawser.v1.RetentionRulesR\x05rules\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\x8b\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xca\x01\n" +
 	"\x14SetRetentionResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x1a\n" +
 	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\"t\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12=\n" +
+	"\fpaused_until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\"t\n" +
 	"\x10RetentionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
-	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xdb\x01\n" +
+	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\x9a\x02\n" +
 	"\x11RetentionResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x126\n" +
 	"\bpolicies\x18\x02 \x03(\v2\x1a.hawser.v1.RetentionPolicyR\bpolicies\x12/\n" +
 	"\x05rules\x18\x03 \x01(\v2\x19.hawser.v1.RetentionRulesR\x05rules\x122\n" +
-	"\x06source\x18\x04 \x01(\v2\x1a.hawser.v1.RetentionPolicyR\x06source*]\n" +
+	"\x06source\x18\x04 \x01(\v2\x1a.hawser.v1.RetentionPolicyR\x06source\x12=\n" +
+	"\fpaused_until\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vpausedUntil\"\x18\n" +
+	"\x16ResumeRetentionRequest\"c\n" +
+	"\x17ResumeRetentionResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x1d\n" +
+	"\n" +
+	"was_paused\x18\x02 \x01(\bR\twasPaused*]\n" +
 	"\vConsistency\x12\x1c\n" +
 	"\x18CONSISTENCY_LINEARIZABLE\x10\x00\x12\x15\n" +
 	"\x11CONSISTENCY_STALE\x10\x01\x12\x19\n" +
@@ -4166,7 +4281,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x15REQUEST_KIND_ROLLBACK\x10\x03\x12\x15\n" +
 	"\x11REQUEST_KIND_FORK\x10\x04\x12\x1c\n" +
 	"\x18REQUEST_KIND_TRANSACTION\x10\x05\x12\x1d\n" +
-	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\x8d\v\n" +
+	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\xe7\v\n" +
 	"\x05State\x127\n" +
 	"\x04Save\x12\x16.hawser.v1.SaveRequest\x1a\x17.hawser.v1.SaveResponse\x12C\n" +
 	"\tSaveParts\x12\x1b.hawser.v1.SavePartsRequest\x1a\x17.hawser.v1.SaveResponse(\x01\x12@\n" +
@@ -4189,7 +4304,8 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x06Impact\x12\x18.hawser.v1.ImpactRequest\x1a\x19.hawser.v1.ImpactResponse\x12?\n" +
 	"\x06Verify\x12\x18.hawser.v1.VerifyRequest\x1a\x19.hawser.v1.VerifyResponse0\x01\x12O\n" +
 	"\fSetRetention\x12\x1e.hawser.v1.SetRetentionRequest\x1a\x1f.hawser.v1.SetRetentionResponse\x12F\n" +
-	"\tRetention\x12\x1b.hawser.v1.RetentionRequest\x1a\x1c.hawser.v1.RetentionResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
+	"\tRetention\x12\x1b.hawser.v1.RetentionRequest\x1a\x1c.hawser.v1.RetentionResponse\x12X\n" +
+	"\x0fResumeRetention\x12!.hawser.v1.ResumeRetentionRequest\x1a\".hawser.v1.ResumeRetentionResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
 	file_hawser_v1_state_proto_rawDescOnce sync.Once
@@ -4204,231 +4320,238 @@ func file_hawser_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_hawser_v1_state_proto_goTypes = []any{
-	(Consistency)(0),               // 0: hawser.v1.Consistency
-	(RequestKind)(0),               // 1: hawser.v1.RequestKind
-	(OutcomeResponse_Outcome)(0),   // 2: hawser.v1.OutcomeResponse.Outcome
-	(*SaveRequest)(nil),            // 3: hawser.v1.SaveRequest
-	(*Emission)(nil),               // 4: hawser.v1.Emission
-	(*StagedVote)(nil),             // 5: hawser.v1.StagedVote
-	(*SavePartsRequest)(nil),       // 6: hawser.v1.SavePartsRequest
-	(*PartsEnd)(nil),               // 7: hawser.v1.PartsEnd
-	(*SaveResponse)(nil),           // 8: hawser.v1.SaveResponse
-	(*SaveAllRequest)(nil),         // 9: hawser.v1.SaveAllRequest
-	(*SaveAllResponse)(nil),        // 10: hawser.v1.SaveAllResponse
-	(*ReadOptions)(nil),            // 11: hawser.v1.ReadOptions
-	(*RestoreRequest)(nil),         // 12: hawser.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 13: hawser.v1.RestoreResponse
-	(*AgentsRequest)(nil),          // 14: hawser.v1.AgentsRequest
-	(*AgentsResponse)(nil),         // 15: hawser.v1.AgentsResponse
-	(*DeletedAgentsRequest)(nil),   // 16: hawser.v1.DeletedAgentsRequest
-	(*DeletedAgent)(nil),           // 17: hawser.v1.DeletedAgent
-	(*DeletedAgentsResponse)(nil),  // 18: hawser.v1.DeletedAgentsResponse
-	(*NamespacesRequest)(nil),      // 19: hawser.v1.NamespacesRequest
-	(*NamespaceInfo)(nil),          // 20: hawser.v1.NamespaceInfo
-	(*NamespaceSize)(nil),          // 21: hawser.v1.NamespaceSize
-	(*NamespacesResponse)(nil),     // 22: hawser.v1.NamespacesResponse
-	(*VersionsRequest)(nil),        // 23: hawser.v1.VersionsRequest
-	(*VersionsResponse)(nil),       // 24: hawser.v1.VersionsResponse
-	(*HeadsRequest)(nil),           // 25: hawser.v1.HeadsRequest
-	(*HeadsResponse)(nil),          // 26: hawser.v1.HeadsResponse
-	(*ShowRequest)(nil),            // 27: hawser.v1.ShowRequest
-	(*ShowResponse)(nil),           // 28: hawser.v1.ShowResponse
-	(*DeleteRequest)(nil),          // 29: hawser.v1.DeleteRequest
-	(*UndeleteRequest)(nil),        // 30: hawser.v1.UndeleteRequest
-	(*UndeleteResponse)(nil),       // 31: hawser.v1.UndeleteResponse
-	(*DeleteResponse)(nil),         // 32: hawser.v1.DeleteResponse
-	(*OutcomeRequest)(nil),         // 33: hawser.v1.OutcomeRequest
-	(*OutcomeResponse)(nil),        // 34: hawser.v1.OutcomeResponse
-	(*RollbackRequest)(nil),        // 35: hawser.v1.RollbackRequest
-	(*RollbackResponse)(nil),       // 36: hawser.v1.RollbackResponse
-	(*ForkRequest)(nil),            // 37: hawser.v1.ForkRequest
-	(*ForkResponse)(nil),           // 38: hawser.v1.ForkResponse
-	(*PinRequest)(nil),             // 39: hawser.v1.PinRequest
-	(*PinResponse)(nil),            // 40: hawser.v1.PinResponse
-	(*RemoveVersionsRequest)(nil),  // 41: hawser.v1.RemoveVersionsRequest
-	(*RemoveVersionsResponse)(nil), // 42: hawser.v1.RemoveVersionsResponse
-	(*ImpactRequest)(nil),          // 43: hawser.v1.ImpactRequest
-	(*ImpactResponse)(nil),         // 44: hawser.v1.ImpactResponse
-	(*Affected)(nil),               // 45: hawser.v1.Affected
-	(*VerifyRequest)(nil),          // 46: hawser.v1.VerifyRequest
-	(*VerifyResponse)(nil),         // 47: hawser.v1.VerifyResponse
-	(*BadVersion)(nil),             // 48: hawser.v1.BadVersion
-	(*RetentionRules)(nil),         // 49: hawser.v1.RetentionRules
-	(*RetentionPolicy)(nil),        // 50: hawser.v1.RetentionPolicy
-	(*SetRetentionRequest)(nil),    // 51: hawser.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 52: hawser.v1.SetRetentionResponse
-	(*RetentionRequest)(nil),       // 53: hawser.v1.RetentionRequest
-	(*RetentionResponse)(nil),      // 54: hawser.v1.RetentionResponse
-	nil,                            // 55: hawser.v1.SaveRequest.LabelsEntry
-	nil,                            // 56: hawser.v1.Emission.LabelsEntry
-	nil,                            // 57: hawser.v1.VersionsRequest.LabelsEntry
-	(*Agent)(nil),                  // 58: hawser.v1.Agent
-	(*RequestID)(nil),              // 59: hawser.v1.RequestID
-	(*Payload)(nil),                // 60: hawser.v1.Payload
-	(*VersionRef)(nil),             // 61: hawser.v1.VersionRef
-	(*EffectEnd)(nil),              // 62: hawser.v1.EffectEnd
-	(*Header)(nil),                 // 63: hawser.v1.Header
-	(*Version)(nil),                // 64: hawser.v1.Version
-	(*Chain)(nil),                  // 65: hawser.v1.Chain
-	(*Base)(nil),                   // 66: hawser.v1.Base
-	(*Message)(nil),                // 67: hawser.v1.Message
-	(*Effect)(nil),                 // 68: hawser.v1.Effect
-	(*AgentInfo)(nil),              // 69: hawser.v1.AgentInfo
-	(*timestamppb.Timestamp)(nil),  // 70: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 71: google.protobuf.Duration
+	(Consistency)(0),                // 0: hawser.v1.Consistency
+	(RequestKind)(0),                // 1: hawser.v1.RequestKind
+	(OutcomeResponse_Outcome)(0),    // 2: hawser.v1.OutcomeResponse.Outcome
+	(*SaveRequest)(nil),             // 3: hawser.v1.SaveRequest
+	(*Emission)(nil),                // 4: hawser.v1.Emission
+	(*StagedVote)(nil),              // 5: hawser.v1.StagedVote
+	(*SavePartsRequest)(nil),        // 6: hawser.v1.SavePartsRequest
+	(*PartsEnd)(nil),                // 7: hawser.v1.PartsEnd
+	(*SaveResponse)(nil),            // 8: hawser.v1.SaveResponse
+	(*SaveAllRequest)(nil),          // 9: hawser.v1.SaveAllRequest
+	(*SaveAllResponse)(nil),         // 10: hawser.v1.SaveAllResponse
+	(*ReadOptions)(nil),             // 11: hawser.v1.ReadOptions
+	(*RestoreRequest)(nil),          // 12: hawser.v1.RestoreRequest
+	(*RestoreResponse)(nil),         // 13: hawser.v1.RestoreResponse
+	(*AgentsRequest)(nil),           // 14: hawser.v1.AgentsRequest
+	(*AgentsResponse)(nil),          // 15: hawser.v1.AgentsResponse
+	(*DeletedAgentsRequest)(nil),    // 16: hawser.v1.DeletedAgentsRequest
+	(*DeletedAgent)(nil),            // 17: hawser.v1.DeletedAgent
+	(*DeletedAgentsResponse)(nil),   // 18: hawser.v1.DeletedAgentsResponse
+	(*NamespacesRequest)(nil),       // 19: hawser.v1.NamespacesRequest
+	(*NamespaceInfo)(nil),           // 20: hawser.v1.NamespaceInfo
+	(*NamespaceSize)(nil),           // 21: hawser.v1.NamespaceSize
+	(*NamespacesResponse)(nil),      // 22: hawser.v1.NamespacesResponse
+	(*VersionsRequest)(nil),         // 23: hawser.v1.VersionsRequest
+	(*VersionsResponse)(nil),        // 24: hawser.v1.VersionsResponse
+	(*HeadsRequest)(nil),            // 25: hawser.v1.HeadsRequest
+	(*HeadsResponse)(nil),           // 26: hawser.v1.HeadsResponse
+	(*ShowRequest)(nil),             // 27: hawser.v1.ShowRequest
+	(*ShowResponse)(nil),            // 28: hawser.v1.ShowResponse
+	(*DeleteRequest)(nil),           // 29: hawser.v1.DeleteRequest
+	(*UndeleteRequest)(nil),         // 30: hawser.v1.UndeleteRequest
+	(*UndeleteResponse)(nil),        // 31: hawser.v1.UndeleteResponse
+	(*DeleteResponse)(nil),          // 32: hawser.v1.DeleteResponse
+	(*OutcomeRequest)(nil),          // 33: hawser.v1.OutcomeRequest
+	(*OutcomeResponse)(nil),         // 34: hawser.v1.OutcomeResponse
+	(*RollbackRequest)(nil),         // 35: hawser.v1.RollbackRequest
+	(*RollbackResponse)(nil),        // 36: hawser.v1.RollbackResponse
+	(*ForkRequest)(nil),             // 37: hawser.v1.ForkRequest
+	(*ForkResponse)(nil),            // 38: hawser.v1.ForkResponse
+	(*PinRequest)(nil),              // 39: hawser.v1.PinRequest
+	(*PinResponse)(nil),             // 40: hawser.v1.PinResponse
+	(*RemoveVersionsRequest)(nil),   // 41: hawser.v1.RemoveVersionsRequest
+	(*RemoveVersionsResponse)(nil),  // 42: hawser.v1.RemoveVersionsResponse
+	(*ImpactRequest)(nil),           // 43: hawser.v1.ImpactRequest
+	(*ImpactResponse)(nil),          // 44: hawser.v1.ImpactResponse
+	(*Affected)(nil),                // 45: hawser.v1.Affected
+	(*VerifyRequest)(nil),           // 46: hawser.v1.VerifyRequest
+	(*VerifyResponse)(nil),          // 47: hawser.v1.VerifyResponse
+	(*BadVersion)(nil),              // 48: hawser.v1.BadVersion
+	(*RetentionRules)(nil),          // 49: hawser.v1.RetentionRules
+	(*RetentionPolicy)(nil),         // 50: hawser.v1.RetentionPolicy
+	(*SetRetentionRequest)(nil),     // 51: hawser.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),    // 52: hawser.v1.SetRetentionResponse
+	(*RetentionRequest)(nil),        // 53: hawser.v1.RetentionRequest
+	(*RetentionResponse)(nil),       // 54: hawser.v1.RetentionResponse
+	(*ResumeRetentionRequest)(nil),  // 55: hawser.v1.ResumeRetentionRequest
+	(*ResumeRetentionResponse)(nil), // 56: hawser.v1.ResumeRetentionResponse
+	nil,                             // 57: hawser.v1.SaveRequest.LabelsEntry
+	nil,                             // 58: hawser.v1.Emission.LabelsEntry
+	nil,                             // 59: hawser.v1.VersionsRequest.LabelsEntry
+	(*Agent)(nil),                   // 60: hawser.v1.Agent
+	(*RequestID)(nil),               // 61: hawser.v1.RequestID
+	(*Payload)(nil),                 // 62: hawser.v1.Payload
+	(*VersionRef)(nil),              // 63: hawser.v1.VersionRef
+	(*EffectEnd)(nil),               // 64: hawser.v1.EffectEnd
+	(*Header)(nil),                  // 65: hawser.v1.Header
+	(*Version)(nil),                 // 66: hawser.v1.Version
+	(*Chain)(nil),                   // 67: hawser.v1.Chain
+	(*Base)(nil),                    // 68: hawser.v1.Base
+	(*Message)(nil),                 // 69: hawser.v1.Message
+	(*Effect)(nil),                  // 70: hawser.v1.Effect
+	(*AgentInfo)(nil),               // 71: hawser.v1.AgentInfo
+	(*timestamppb.Timestamp)(nil),   // 72: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 73: google.protobuf.Duration
 }
 var file_hawser_v1_state_proto_depIdxs = []int32{
-	58,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
-	60,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
-	55,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
-	61,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
+	60,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
+	61,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
+	62,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
+	57,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
+	63,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
 	5,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
 	4,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
-	62,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
-	58,  // 8: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
-	56,  // 9: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
+	64,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
+	60,  // 8: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
+	58,  // 9: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
 	3,   // 10: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
 	7,   // 11: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
-	63,  // 12: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
-	64,  // 13: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
-	65,  // 14: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
+	65,  // 12: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
+	66,  // 13: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
+	67,  // 14: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
 	3,   // 15: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
-	63,  // 16: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
+	65,  // 16: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
 	8,   // 17: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
 	0,   // 18: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
-	58,  // 19: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
+	60,  // 19: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
 	11,  // 20: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
-	66,  // 21: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
-	63,  // 22: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
-	64,  // 23: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
-	60,  // 24: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
-	60,  // 25: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
-	65,  // 26: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
-	67,  // 27: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
-	68,  // 28: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
+	68,  // 21: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
+	65,  // 22: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
+	66,  // 23: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
+	62,  // 24: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
+	62,  // 25: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
+	67,  // 26: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
+	69,  // 27: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
+	70,  // 28: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
 	11,  // 29: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 30: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
-	69,  // 31: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	65,  // 30: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
+	71,  // 31: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
 	11,  // 32: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	58,  // 33: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
-	70,  // 34: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
-	63,  // 35: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
+	60,  // 33: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
+	72,  // 34: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
+	65,  // 35: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
 	17,  // 36: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
 	11,  // 37: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
 	21,  // 38: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
-	70,  // 39: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
-	63,  // 40: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
+	72,  // 39: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
+	65,  // 40: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
 	20,  // 41: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
-	58,  // 42: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
+	60,  // 42: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
 	11,  // 43: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
-	57,  // 44: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
-	63,  // 45: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
-	64,  // 46: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
-	58,  // 47: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
+	59,  // 44: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
+	65,  // 45: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
+	66,  // 46: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
+	60,  // 47: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
 	11,  // 48: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 49: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
-	58,  // 50: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 49: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
+	60,  // 50: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
 	11,  // 51: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 52: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
-	69,  // 53: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
-	64,  // 54: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
-	58,  // 55: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 56: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
-	58,  // 57: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
-	63,  // 58: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
-	64,  // 59: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
-	63,  // 60: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
-	58,  // 61: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 62: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
+	65,  // 52: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
+	71,  // 53: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
+	66,  // 54: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
+	60,  // 55: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
+	61,  // 56: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
+	60,  // 57: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 58: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
+	66,  // 59: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
+	65,  // 60: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
+	60,  // 61: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
+	61,  // 62: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
 	1,   // 63: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
-	63,  // 64: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
+	65,  // 64: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
 	2,   // 65: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
-	64,  // 66: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
-	58,  // 67: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 68: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
-	63,  // 69: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
-	64,  // 70: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
-	58,  // 71: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 72: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
-	58,  // 73: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
-	63,  // 74: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
-	64,  // 75: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
-	58,  // 76: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
-	63,  // 77: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
-	64,  // 78: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
-	58,  // 79: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
-	63,  // 80: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
-	58,  // 81: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
+	66,  // 66: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
+	60,  // 67: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
+	61,  // 68: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
+	65,  // 69: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
+	66,  // 70: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
+	60,  // 71: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
+	61,  // 72: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
+	60,  // 73: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
+	65,  // 74: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
+	66,  // 75: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
+	60,  // 76: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 77: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
+	66,  // 78: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
+	60,  // 79: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
+	65,  // 80: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
+	60,  // 81: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
 	11,  // 82: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 83: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
+	65,  // 83: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
 	45,  // 84: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
-	58,  // 85: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
-	61,  // 86: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
+	60,  // 85: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
+	63,  // 86: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
 	11,  // 87: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 88: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
-	58,  // 89: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
+	65,  // 88: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
+	60,  // 89: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
 	48,  // 90: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
-	71,  // 91: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
-	71,  // 92: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
-	71,  // 93: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
+	73,  // 91: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
+	73,  // 92: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
+	73,  // 93: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
 	49,  // 94: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
 	49,  // 95: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
-	63,  // 96: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
-	11,  // 97: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
-	63,  // 98: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
-	50,  // 99: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
-	49,  // 100: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
-	50,  // 101: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
-	3,   // 102: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
-	6,   // 103: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
-	9,   // 104: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
-	12,  // 105: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
-	14,  // 106: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
-	19,  // 107: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
-	23,  // 108: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
-	25,  // 109: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
-	27,  // 110: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
-	29,  // 111: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
-	30,  // 112: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
-	16,  // 113: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
-	33,  // 114: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
-	35,  // 115: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
-	37,  // 116: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
-	39,  // 117: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
-	41,  // 118: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
-	43,  // 119: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
-	46,  // 120: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
-	51,  // 121: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
-	53,  // 122: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
-	8,   // 123: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
-	8,   // 124: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
-	10,  // 125: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
-	13,  // 126: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
-	15,  // 127: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
-	22,  // 128: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
-	24,  // 129: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
-	26,  // 130: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
-	28,  // 131: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
-	32,  // 132: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
-	31,  // 133: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
-	18,  // 134: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
-	34,  // 135: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
-	36,  // 136: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
-	38,  // 137: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
-	40,  // 138: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
-	42,  // 139: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
-	44,  // 140: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
-	47,  // 141: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
-	52,  // 142: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
-	54,  // 143: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
-	123, // [123:144] is the sub-list for method output_type
-	102, // [102:123] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	65,  // 96: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
+	72,  // 97: hawser.v1.SetRetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	11,  // 98: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
+	65,  // 99: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
+	50,  // 100: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
+	49,  // 101: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
+	50,  // 102: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
+	72,  // 103: hawser.v1.RetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	65,  // 104: hawser.v1.ResumeRetentionResponse.header:type_name -> hawser.v1.Header
+	3,   // 105: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
+	6,   // 106: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
+	9,   // 107: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
+	12,  // 108: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
+	14,  // 109: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
+	19,  // 110: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
+	23,  // 111: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
+	25,  // 112: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
+	27,  // 113: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
+	29,  // 114: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
+	30,  // 115: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
+	16,  // 116: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
+	33,  // 117: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
+	35,  // 118: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
+	37,  // 119: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
+	39,  // 120: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
+	41,  // 121: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
+	43,  // 122: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
+	46,  // 123: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
+	51,  // 124: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
+	53,  // 125: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
+	55,  // 126: hawser.v1.State.ResumeRetention:input_type -> hawser.v1.ResumeRetentionRequest
+	8,   // 127: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
+	8,   // 128: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
+	10,  // 129: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
+	13,  // 130: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
+	15,  // 131: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
+	22,  // 132: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
+	24,  // 133: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
+	26,  // 134: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
+	28,  // 135: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
+	32,  // 136: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
+	31,  // 137: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
+	18,  // 138: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
+	34,  // 139: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
+	36,  // 140: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
+	38,  // 141: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
+	40,  // 142: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
+	42,  // 143: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
+	44,  // 144: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
+	47,  // 145: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
+	52,  // 146: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
+	54,  // 147: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
+	56,  // 148: hawser.v1.State.ResumeRetention:output_type -> hawser.v1.ResumeRetentionResponse
+	127, // [127:149] is the sub-list for method output_type
+	105, // [105:127] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_state_proto_init() }
@@ -4451,7 +4574,7 @@ func file_hawser_v1_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_state_proto_rawDesc), len(file_hawser_v1_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   55,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

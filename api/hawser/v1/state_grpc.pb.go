@@ -22,27 +22,28 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	State_Save_FullMethodName           = "/hawser.v1.State/Save"
-	State_SaveParts_FullMethodName      = "/hawser.v1.State/SaveParts"
-	State_SaveAll_FullMethodName        = "/hawser.v1.State/SaveAll"
-	State_Restore_FullMethodName        = "/hawser.v1.State/Restore"
-	State_Agents_FullMethodName         = "/hawser.v1.State/Agents"
-	State_Namespaces_FullMethodName     = "/hawser.v1.State/Namespaces"
-	State_Versions_FullMethodName       = "/hawser.v1.State/Versions"
-	State_Heads_FullMethodName          = "/hawser.v1.State/Heads"
-	State_Show_FullMethodName           = "/hawser.v1.State/Show"
-	State_Delete_FullMethodName         = "/hawser.v1.State/Delete"
-	State_Undelete_FullMethodName       = "/hawser.v1.State/Undelete"
-	State_DeletedAgents_FullMethodName  = "/hawser.v1.State/DeletedAgents"
-	State_Outcome_FullMethodName        = "/hawser.v1.State/Outcome"
-	State_Rollback_FullMethodName       = "/hawser.v1.State/Rollback"
-	State_Fork_FullMethodName           = "/hawser.v1.State/Fork"
-	State_Pin_FullMethodName            = "/hawser.v1.State/Pin"
-	State_RemoveVersions_FullMethodName = "/hawser.v1.State/RemoveVersions"
-	State_Impact_FullMethodName         = "/hawser.v1.State/Impact"
-	State_Verify_FullMethodName         = "/hawser.v1.State/Verify"
-	State_SetRetention_FullMethodName   = "/hawser.v1.State/SetRetention"
-	State_Retention_FullMethodName      = "/hawser.v1.State/Retention"
+	State_Save_FullMethodName            = "/hawser.v1.State/Save"
+	State_SaveParts_FullMethodName       = "/hawser.v1.State/SaveParts"
+	State_SaveAll_FullMethodName         = "/hawser.v1.State/SaveAll"
+	State_Restore_FullMethodName         = "/hawser.v1.State/Restore"
+	State_Agents_FullMethodName          = "/hawser.v1.State/Agents"
+	State_Namespaces_FullMethodName      = "/hawser.v1.State/Namespaces"
+	State_Versions_FullMethodName        = "/hawser.v1.State/Versions"
+	State_Heads_FullMethodName           = "/hawser.v1.State/Heads"
+	State_Show_FullMethodName            = "/hawser.v1.State/Show"
+	State_Delete_FullMethodName          = "/hawser.v1.State/Delete"
+	State_Undelete_FullMethodName        = "/hawser.v1.State/Undelete"
+	State_DeletedAgents_FullMethodName   = "/hawser.v1.State/DeletedAgents"
+	State_Outcome_FullMethodName         = "/hawser.v1.State/Outcome"
+	State_Rollback_FullMethodName        = "/hawser.v1.State/Rollback"
+	State_Fork_FullMethodName            = "/hawser.v1.State/Fork"
+	State_Pin_FullMethodName             = "/hawser.v1.State/Pin"
+	State_RemoveVersions_FullMethodName  = "/hawser.v1.State/RemoveVersions"
+	State_Impact_FullMethodName          = "/hawser.v1.State/Impact"
+	State_Verify_FullMethodName          = "/hawser.v1.State/Verify"
+	State_SetRetention_FullMethodName    = "/hawser.v1.State/SetRetention"
+	State_Retention_FullMethodName       = "/hawser.v1.State/Retention"
+	State_ResumeRetention_FullMethodName = "/hawser.v1.State/ResumeRetention"
 )
 
 // StateClient is the client API for State service.
@@ -100,6 +101,9 @@ type StateClient interface {
 	SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error)
 	// Retention lists the policies of a namespace, and returns the one that applies to a prefix.
 	Retention(ctx context.Context, in *RetentionRequest, opts ...grpc.CallOption) (*RetentionResponse, error)
+	// ResumeRetention ends the pause of retention that follows a full restore or a recovery, in all
+	// namespaces. It is idempotent.
+	ResumeRetention(ctx context.Context, in *ResumeRetentionRequest, opts ...grpc.CallOption) (*ResumeRetentionResponse, error)
 }
 
 type stateClient struct {
@@ -341,6 +345,16 @@ func (c *stateClient) Retention(ctx context.Context, in *RetentionRequest, opts 
 	return out, nil
 }
 
+func (c *stateClient) ResumeRetention(ctx context.Context, in *ResumeRetentionRequest, opts ...grpc.CallOption) (*ResumeRetentionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResumeRetentionResponse)
+	err := c.cc.Invoke(ctx, State_ResumeRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // StateServer is the server API for State service.
 // All implementations must embed UnimplementedStateServer
 // for forward compatibility.
@@ -396,6 +410,9 @@ type StateServer interface {
 	SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error)
 	// Retention lists the policies of a namespace, and returns the one that applies to a prefix.
 	Retention(context.Context, *RetentionRequest) (*RetentionResponse, error)
+	// ResumeRetention ends the pause of retention that follows a full restore or a recovery, in all
+	// namespaces. It is idempotent.
+	ResumeRetention(context.Context, *ResumeRetentionRequest) (*ResumeRetentionResponse, error)
 	mustEmbedUnimplementedStateServer()
 }
 
@@ -468,6 +485,9 @@ func (UnimplementedStateServer) SetRetention(context.Context, *SetRetentionReque
 }
 func (UnimplementedStateServer) Retention(context.Context, *RetentionRequest) (*RetentionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Retention not implemented")
+}
+func (UnimplementedStateServer) ResumeRetention(context.Context, *ResumeRetentionRequest) (*ResumeRetentionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResumeRetention not implemented")
 }
 func (UnimplementedStateServer) mustEmbedUnimplementedStateServer() {}
 func (UnimplementedStateServer) testEmbeddedByValue()               {}
@@ -843,6 +863,24 @@ func _State_Retention_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _State_ResumeRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResumeRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StateServer).ResumeRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: State_ResumeRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StateServer).ResumeRetention(ctx, req.(*ResumeRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // State_ServiceDesc is the grpc.ServiceDesc for State service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -921,6 +959,10 @@ var State_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Retention",
 			Handler:    _State_Retention_Handler,
+		},
+		{
+			MethodName: "ResumeRetention",
+			Handler:    _State_ResumeRetention_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -11,6 +11,7 @@
 //   - It gives a segment a new keyframe, so that the unused contents before the keyframe can be
 //     removed.
 //   - It removes abandoned uploads and the tombstones of long-deleted agents.
+//   - It resumes retention when the pause after a restore has ended.
 //   - It raises the feature level once every member supports the level.
 //
 // With many agents, most passes read only the agents that have changed or whose time is near; see

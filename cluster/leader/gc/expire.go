@@ -80,14 +80,15 @@ func (j *Janitor) trim(ctx context.Context) bool {
 }
 
 // expire removes abandoned uploads, old trash, old tombstones and expired sessions. It scans all of
-// them on each call, and reports whether more may remain.
+// them on each call, and reports whether more may remain. While retention is paused, it keeps the
+// tombstones, and also the trash unless the disks are full.
 func (j *Janitor) expire(ctx context.Context) bool {
 	if time.Since(j.expired) < expireInterval {
 		return false
 	}
 	now := j.term.Now()
-	trashCutoff := now.Add(-trashTTL)
-	if j.Full != nil && j.Full() {
+	trashCutoff, isFull := now.Add(-trashTTL), j.Full != nil && j.Full()
+	if isFull {
 		trashCutoff = now
 	}
 	var uploads [][16]byte
@@ -103,10 +104,10 @@ func (j *Janitor) expire(ctx context.Context) bool {
 		if err == nil {
 			sessions, err = v.ExpiredSessions(now, hawser.MaxPage)
 		}
-		if err == nil {
+		if err == nil && !isPaused(v) {
 			tombstones, err = v.Tombstones(now.Add(-tombstoneTTL), hawser.MaxPage)
 		}
-		if err == nil {
+		if err == nil && (isFull || !isPaused(v)) {
 			trashed, err = v.Trashed(trashCutoff, hawser.MaxPage)
 		}
 		return err
@@ -161,6 +162,9 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 	var list []history.Expire
 	var more bool
 	err := j.view(func(v view) (err error) {
+		if isPaused(v) {
+			return errNothing
+		}
 		if !scan.running {
 			if v.RetentionStamp() == j.expirable.stamp && time.Since(scan.ended) < j.expirable.interval(v.Info().Revision) {
 				return errNothing

@@ -29,6 +29,8 @@ type fakeMachine struct {
 	mu    sync.Mutex
 	level uint32
 	stamp uint64
+	// pausedUntil is set while retention is paused.
+	pausedUntil time.Time
 	// These maps are keyed by agent:
 	//
 	//   - garbage holds the number of reclaim commands that a deleted agent still needs.
@@ -118,6 +120,9 @@ func (m *fakeMachine) submit(ctx context.Context, c fsm.Command) (fsm.Result, er
 		}
 	case *fsm.RaiseLevel:
 		m.level = c.Level
+	case *history.ResumeRetention:
+		m.pausedUntil = time.Time{}
+		m.stamp++
 	case *history.Prune:
 		res := m.prune(c)
 		return res, res.Err
@@ -200,7 +205,7 @@ func (v fakeView) locked(use func(m *fakeMachine)) {
 }
 
 func (v fakeView) Info() (info fsm.Info) {
-	v.locked(func(m *fakeMachine) { info.Level = m.level })
+	v.locked(func(m *fakeMachine) { info.Level, info.RetentionPausedUntil = m.level, m.pausedUntil })
 	return info
 }
 

@@ -126,6 +126,7 @@ func (j *Janitor) begin(t leader.Term, open func() (view, error)) {
 // work runs all tasks round-robin, one small step at a time, until none has work left. A task that
 // is idle or has failed waits for the next tick.
 func (j *Janitor) work(ctx context.Context) {
+	j.resumeRetention(ctx)
 	kinds := []func(context.Context) bool{j.reclaim, j.trim, j.expire, j.expireAgents, j.prune, j.erase, j.rewrite}
 	walk := walkAgents
 	for len(kinds) > 0 {

@@ -45,6 +45,20 @@ type pass struct {
 	pruned uint64
 }
 
+// isPaused reports whether retention is paused after a restore or a recovery.
+func isPaused(v view) bool { return !v.Info().RetentionPausedUntil.IsZero() }
+
+// resumeRetention ends a pause of retention whose time has passed.
+func (j *Janitor) resumeRetention(ctx context.Context) {
+	var until time.Time
+	if err := j.view(func(v view) error { until = v.Info().RetentionPausedUntil; return nil }); err != nil {
+		return // an engine error stops the node anyway
+	}
+	if !until.IsZero() && !j.term.Now().Before(until) && j.submit(ctx, &history.ResumeRetention{}) {
+		j.term.Logger.Info("retention resumed, because its pause after the restore has ended")
+	}
+}
+
 // prune runs one step of a retention pass: it either scans more agents or removes a batch of
 // versions.
 func (j *Janitor) prune(ctx context.Context) bool {
@@ -93,6 +107,9 @@ func (j *Janitor) pauseAfterScan(took time.Duration) time.Duration {
 func (j *Janitor) scan() bool {
 	p := &j.pass
 	err := j.view(func(v view) error {
+		if isPaused(v) {
+			return errNothing
+		}
 		stamp := v.RetentionStamp()
 		if p.running && p.ending {
 			if p.pruned > 0 {

@@ -29,6 +29,8 @@ type Status struct {
 	Members       []Member    `json:"members"`
 	Notes         []string    `json:"notes"`
 	Conditions    []Condition `json:"conditions"`
+
+	RetentionPausedUntil time.Time `json:"retention_paused_until,omitzero" doc:"when retention resumes after a restore; omitted if it is not paused"`
 }
 
 // OfStatus returns the JSON form of a node's status. In each condition, it leaves the fields
@@ -39,6 +41,7 @@ func OfStatus(s client.Status) Status {
 		Revision: uint64(s.Revision), MachineTime: s.MachineTime.UTC(), Leader: s.Leader, LeaderAddress: s.LeaderAddress,
 		Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, FeatureLevel: s.FeatureLevel,
 		StartedAt: s.StartedAt.UTC(), Agents: s.Agents, Members: All(s.Members, OfMember), Notes: append([]string{}, s.Notes...),
+		RetentionPausedUntil: s.RetentionPausedUntil,
 		Conditions: All(s.Conditions, func(c client.Condition) Condition {
 			return Condition{Name: c.Name, Critical: c.Critical, Node: c.Node, Text: c.Text, Since: c.Since.UTC()}
 		}),

@@ -4,6 +4,8 @@
 package jsonview
 
 import (
+	"time"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 )
@@ -13,11 +15,13 @@ type Retention struct {
 	Rules    Rules    `json:"rules" doc:"the rules in effect for the prefix"`
 	Source   *Policy  `json:"source,omitempty" doc:"the policy that defines the rules; omitted if the default applies"`
 	Policies []Policy `json:"policies" doc:"all policies of the namespace"`
+
+	PausedUntil time.Time `json:"paused_until,omitzero" doc:"when retention resumes after a restore; omitted if it is not paused"`
 }
 
 // OfRetention returns the JSON form of the retention rules that apply to a prefix.
 func OfRetention(r client.EffectiveRetention) Retention {
-	return Retention{ofRules(r.Rules), Optional(r.Source, ofPolicy), All(r.Policies, ofPolicy)}
+	return Retention{ofRules(r.Rules), Optional(r.Source, ofPolicy), All(r.Policies, ofPolicy), r.PausedUntil}
 }
 
 // Rules holds retention rules, in a request or response.
@@ -58,9 +62,16 @@ type Pruning struct {
 	Versions uint64 `json:"versions"`
 	Bytes    int64  `json:"bytes"`
 	DryRun   bool   `json:"dry_run" doc:"whether this was a dry run that changed nothing"`
+
+	PausedUntil time.Time `json:"paused_until,omitzero" doc:"when retention resumes after a restore; omitted if it is not paused"`
 }
 
 // OfPruning returns the JSON form of a retention change, or of its dry run.
 func OfPruning(p client.Pruning, dryRun bool) Pruning {
-	return Pruning{p.Agents, p.Versions, p.Bytes, dryRun}
+	return Pruning{p.Agents, p.Versions, p.Bytes, dryRun, p.PausedUntil}
+}
+
+// Resumed is the result of resuming retention.
+type Resumed struct {
+	WasPaused bool `json:"was_paused" doc:"whether retention was paused before the request"`
 }

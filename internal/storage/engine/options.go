@@ -37,6 +37,9 @@ const (
 // FS is the subset of [disk.FS] that a store uses. Nil means the host's file system.
 type FS = vfs.FS
 
+// NewMemoryFS returns an empty file system that keeps its files in memory.
+func NewMemoryFS() FS { return vfs.NewMem() }
+
 // Options configures [Open]. The zero value is ready to use.
 type Options struct {
 	// Logger receives messages for operators. Nil discards them.

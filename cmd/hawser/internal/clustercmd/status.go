@@ -154,7 +154,11 @@ func PrintStatus(env *cmdutil.Env, s client.Status, isPartial bool) error {
 	if err := printMembers(env, s.Members, s.CommitIndex); err != nil {
 		return err
 	}
-	for _, note := range s.Notes {
+	notes := s.Notes
+	if !s.RetentionPausedUntil.IsZero() {
+		notes = append(slices.Clip(notes), cmdutil.RetentionPauseText(s.RetentionPausedUntil))
+	}
+	for _, note := range notes {
 		if _, err := fmt.Fprintf(env.Stdout, "note: %s\n", cmdutil.Escape(note)); err != nil {
 			return err
 		}

@@ -38,6 +38,11 @@ func FormatTimestamp(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
+// RetentionPauseText describes a pause of retention that ends at the given time.
+func RetentionPauseText(until time.Time) string {
+	return "retention is paused after a restore, and removes nothing until " + FormatTime(until) + ` or "hawser retention resume"`
+}
+
 // FormatTime is like [FormatTimestamp] with whole seconds, for tables.
 func FormatTime(t time.Time) string {
 	if t.IsZero() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -99,6 +100,9 @@ type ReportView struct {
 	// oldest change that no backup contains. Both are absent if no node writes increments.
 	BackupIncrementalEvery string   `json:"backup_incremental_every,omitempty"`
 	BackupLagSeconds       *float64 `json:"backup_lag_seconds,omitempty"`
+	// RetentionPausedUntil is the time at which retention resumes after a restore. It is absent if
+	// retention is not paused.
+	RetentionPausedUntil time.Time `json:"retention_paused_until,omitzero"`
 	// NotExamined lists the checks that did not finish, with reasons.
 	NotExamined []string `json:"not_examined"`
 }
@@ -166,6 +170,9 @@ func printReport(env *cmdutil.Env, e *report) error {
 		fmt.Fprintf(&text, " and an increment every %s, the backups are %.0f s behind", e.BackupIncrementalEvery, *e.BackupLagSeconds)
 	}
 	text.WriteString("\n")
+	if !e.RetentionPausedUntil.IsZero() {
+		text.WriteString(cmdutil.RetentionPauseText(e.RetentionPausedUntil) + "\n")
+	}
 	for _, d := range e.Findings {
 		fmt.Fprintf(&text, "\n%s: %s", strings.ToUpper(d.Severity), d.Name)
 		if d.About != "" {

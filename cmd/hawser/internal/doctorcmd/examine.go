@@ -88,6 +88,11 @@ func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *r
 		}
 	}
 	e.describeIncrements()
+	for _, r := range e.replies {
+		if r.err == nil && r.status.Ready {
+			e.RetentionPausedUntil = r.status.RetentionPausedUntil
+		}
+	}
 	e.checkBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b Finding) int {

@@ -28,7 +28,7 @@ func RetentionShowCommand(env *cmdutil.Env) *cli.Command {
 		Name: "show", Usage: "show retention policies", ArgsUsage: "[PREFIX]",
 		Description: `Lists the policies of the namespace, and shows which policy applies to the agents
 below PREFIX. The policy with the longest matching prefix takes precedence, then the
-namespace's policy, then the default.
+namespace's policy, then the default. It also shows whether retention is paused.
 
 Examples:
    hawser retention show
@@ -88,6 +88,30 @@ Examples:
 	}
 }
 
+// RetentionResumeCommand returns the "hawser retention resume" command.
+func RetentionResumeCommand(env *cmdutil.Env) *cli.Command {
+	return &cli.Command{
+		Name: "resume", Usage: "end the pause of retention after a restore",
+		Description: `After a full restore or a recovery, retention removes nothing for 24 hours. This
+command ends the pause in all namespaces. The agents and versions that the policies do not
+keep are then removed permanently, so check the policies first.
+
+Examples:
+   hawser retention resume`,
+		Action: cmdutil.Online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			wasPaused, err := conn.ResumeRetention(ctx)
+			if err != nil {
+				return err
+			}
+			text := "retention is not paused"
+			if wasPaused {
+				text = "resumed; agents and versions that are not retained are removed in the background"
+			}
+			return env.Result(c, jsonview.Resumed{WasPaused: wasPaused}, "%s\n", text)
+		}),
+	}
+}
+
 func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
 	rules, err := retentionRules(c)
 	if err != nil {
@@ -111,6 +135,8 @@ func runRetentionSet(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn
 	case c.Bool(cmdutil.FlagDryRun):
 		return env.Result(c, jsonview.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
 			cmdutil.Plural(change.Versions, "version"), cmdutil.Plural(change.Agents, "agent"), change.Bytes)
+	case !change.PausedUntil.IsZero():
+		return env.Result(c, jsonview.OfPruning(change, false), "%s; %s\n", done, cmdutil.RetentionPauseText(change.PausedUntil))
 	}
 	return env.Result(c, jsonview.OfPruning(change, false), "%s; versions that are no longer retained are removed in the background\n", done)
 }
@@ -157,7 +183,10 @@ func printRetention(env *cmdutil.Env, r client.EffectiveRetention) error {
 	if r.Source != nil {
 		source = "the policy of " + prefixText(r.Source.Prefix)
 	}
-	return env.Printf("kept: %s, by %s\n", rulesText(r.Rules), cmdutil.Escape(source))
+	if err := env.Printf("kept: %s, by %s\n", rulesText(r.Rules), cmdutil.Escape(source)); err != nil || r.PausedUntil.IsZero() {
+		return err
+	}
+	return env.Printf("%s\n", cmdutil.RetentionPauseText(r.PausedUntil))
 }
 
 func prefixText(prefix string) string {
