@@ -53,15 +53,19 @@ func (b Backup) IsEmpty() bool { return b.Unreadable == nil && b.Header.Revision
 
 // lastChange returns the time of the last change that b contains, or the date of b if that is unknown.
 func (b Backup) lastChange() time.Time {
-	switch {
-	case b.Header.Position.Offset > 0:
-		return time.Unix(0, b.Header.Position.Time)
-	case b.IsIncrement():
-		// Use the end of the second in the name, so that an archive of that second cannot hide the
-		// unreadable increment.
-		return b.At.Add(time.Second - 1)
+	if b.Header.Position.Offset == 0 {
+		return b.At
 	}
-	return b.At
+	return time.Unix(0, b.Header.Position.Time)
+}
+
+// isNewerThan reports whether the increment b has a later state than an archive. An archive of the same
+// second cannot hide an unreadable increment.
+func (b Backup) isNewerThan(archive Backup) bool {
+	if b.Unreadable != nil {
+		return !b.At.Before(archive.At)
+	}
+	return b.lastChange().After(archive.lastChange())
 }
 
 // KeyOf returns the ID of the key that encrypts f, or "" if f is not encrypted. It needs no key.

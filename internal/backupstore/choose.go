@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
@@ -127,6 +128,19 @@ func LeftOut(ctx context.Context, p Place, b Backup, secrets encryption.Secrets)
 		}
 		return f.Name == b.Name || f.At.Before(b.At)
 	})
+	for i, f := range slices.Backward(slices.Clone(later)) { // an archive of the same second, or of an idle cluster, has no later change
+		if f.IsIncrement() {
+			continue
+		}
+		next, err := Describe(ctx, p, f, secrets)
+		if err != nil {
+			return later, nil, err
+		}
+		if end := next.Header.Position; end.Offset == 0 || !increment.IsOrdered(end, b.Header.Position) {
+			break
+		}
+		later = slices.Delete(later, i, i+1)
+	}
 	if len(l.Clusters()) < 2 {
 		return later, nil, nil
 	}

@@ -197,7 +197,7 @@ func (r *headerReader) newestUntil(ctx context.Context, l Listing, until time.Ti
 			if !until.IsZero() && b.lastChange().After(until) {
 				continue
 			}
-			if newest.Name == "" || b.lastChange().After(newest.lastChange()) {
+			if newest.Name == "" || b.isNewerThan(newest) {
 				newest = b
 			}
 			break

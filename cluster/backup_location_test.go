@@ -1,0 +1,198 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/backupclient"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
+)
+
+// newKey writes a new key to the file at path, and returns the key.
+func newKey(t *testing.T, path string) encryption.Secrets {
+	t.Helper()
+	text := []byte(peer.NewSecret())
+	secrets, err := encryption.ParseSecrets(text)
+	if err := errors.Join(err, os.WriteFile(path, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return secrets
+}
+
+func awaitCondition(t *testing.T, c *hawsertest.Cluster, name string, want bool) {
+	t.Helper()
+	c.Eventually(fmt.Sprintf("%s is %v", name, want), func() error {
+		status, err := c.Client().Cluster().Status(t.Context())
+		if err == nil && slices.ContainsFunc(status.Conditions, func(c client.Condition) bool { return c.Name == name }) != want {
+			err = fmt.Errorf("the conditions are %+v", status.Conditions)
+		}
+		return err
+	})
+}
+
+// keys returns the key of each file in the location, oldest first.
+func (b *backedUp) keys() (keys []string) {
+	b.t.Helper()
+	for _, f := range slices.Backward(b.list().Complete()) {
+		key, err := backupstore.KeyOf(b.t.Context(), b.place, f)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// saveFor saves once per second.
+func (b *backedUp) saveFor(d time.Duration) {
+	b.t.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		b.save()
+	}
+}
+
+// Claim: a rehearsal that writes into the location of an idle cluster makes readers refuse, even after the
+// cluster is gone, and both clusters report it. Removing the rehearsal's files ends the condition.
+func TestBackup_Rehearsal(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		schedule := cluster.Backup{Every: 10 * time.Minute, IncrementalEvery: time.Second}
+		b := startBackedUp(t, 1, schedule)
+		b.start()
+		base := b.list().Archives[0]
+		a, done, err := backupstore.Open(t.Context(), b.place, base.Name, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer done()
+		schedule.To = b.place
+		rehearsal := simtest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.Backup, cfg.AwaitArchive = schedule, true })
+		if _, err := backupclient.Restore(t.Context(), rehearsal.Client(), a, backupclient.RestoreOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second) // the first archive does not name the cluster that is continued later
+		if err := rehearsal.Client().Continue(t.Context(), fmt.Sprintf("%x", a.Header().ClusterID)); err != nil {
+			t.Fatal(err)
+		}
+		awaitCondition(t, b.Cluster, "backup-forked", true)
+		awaitCondition(t, rehearsal, "backup-forked", true)
+		rehearsal.Stop(0)
+		_, err = backupstore.Choose(t.Context(), b.place, backupstore.Query{})
+		if fork, ok := errors.AsType[*backupstore.ForkError](err); !ok || !fork.IsRelated {
+			t.Errorf("a reader gets %v", err)
+		}
+		time.Sleep(time.Minute)
+		if own := b.list().Of(base.Cluster).Archives; len(own) > 3 {
+			t.Errorf("the cluster has written %d archives", len(own))
+		}
+		for _, f := range b.list().Complete() {
+			if f.Cluster != base.Cluster {
+				if err := b.place.Remove(t.Context(), f); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		awaitCondition(t, b.Cluster, "backup-forked", false)
+		b.await("the newest backup")
+	})
+}
+
+// Claim: nodes with different keys keep the schedule, settle on one key, and report the difference. A node
+// without a key writes no plaintext after an encrypted archive, even if it is the last node that can write.
+func TestBackup_DifferentKeys(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		b := &backedUp{t: t, place: backupstore.Directory(t.TempDir())}
+		b.Cluster = simtest.StartCluster(t, 3, func(cfg *cluster.Config) {
+			cfg.Backup = cluster.Backup{To: b.place, Every: time.Minute, IncrementalEvery: time.Second}
+			if cfg.Name != "n3" {
+				cfg.Backup.EncryptionKeyFile = filepath.Join(t.TempDir(), "key")
+				newKey(t, cfg.Backup.EncryptionKeyFile)
+			}
+		})
+		b.saveFor(40 * time.Second)
+		awaitCondition(t, b.Cluster, "backup-key", true)
+		settled := len(b.keys())
+		b.saveFor(70 * time.Second)
+		keys := slices.Compact(b.keys()[settled-1:])
+		if archives := len(b.list().Archives); archives > 5 || len(keys) != 1 || keys[0] == "" || len(b.keys()) < settled+30 {
+			t.Errorf("%d archives, and the keys %q", archives, b.keys())
+		}
+		for i := range 2 {
+			b.Stop(i)
+			b.Configure(i, func(cfg *cluster.Config) { cfg.Backup = cluster.Backup{} })
+			b.StartNode(i)
+			b.AwaitReady(i)
+		}
+		settled = len(b.keys())
+		b.saveFor(100 * time.Second)
+		if keys := b.keys(); len(keys) != settled {
+			t.Errorf("the node without a key has written %q", keys[settled:])
+		}
+	})
+}
+
+// Claim: after a rotation the node writes an archive at once, also without increments, and the new key
+// alone restores the newest backup. A manual backup needs the location's key.
+func TestBackup_Rotation(t *testing.T) {
+	testutil.Medium(t)
+	for _, every := range []time.Duration{0, time.Second} {
+		simtest.Run(t, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "key")
+			old := newKey(t, path)
+			b := startBackedUp(t, 1, cluster.Backup{Every: time.Minute, IncrementalEvery: every, EncryptionKeyFile: path})
+			b.saveFor(10 * time.Second)
+			current := newKey(t, path)
+			b.Node(0).Reload()
+			b.saveFor(5 * time.Second)
+			if keys := slices.Compact(b.keys()); !slices.Equal(keys, []string{old.WriteKey(), current.WriteKey()}) {
+				t.Errorf("the keys are %q", keys)
+			}
+			for _, secrets := range []encryption.Secrets{nil, old, newKey(t, filepath.Join(t.TempDir(), "other")), current} {
+				_, err := backupclient.Backup(t.Context(), b.Client(), b.place, backupclient.BackupOptions{Options: backupclient.Options{Secrets: secrets}})
+				if isRight := secrets.WriteKey() == current.WriteKey(); (err == nil) != isRight || err != nil && !strings.Contains(err.Error(), current.WriteKey()) {
+					t.Errorf("a manual backup with %v: %v", secrets, err)
+				}
+			}
+		})
+	}
+}
+
+// unreadable is a directory whose files cannot be opened.
+type unreadable struct{ backupstore.Directory }
+
+func (unreadable) Open(context.Context, string) (backupstore.Content, error) {
+	return nil, errors.New("connection reset")
+}
+
+// Claim: a node keeps a new archive that it cannot read back because of the network.
+func TestBackup_KeepsArchiveAfterFailedRead(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		b := &backedUp{t: t, place: backupstore.Directory(t.TempDir())}
+		b.Cluster = simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			cfg.Backup = cluster.Backup{To: unreadable{b.place}, Every: time.Minute}
+		})
+		time.Sleep(20 * time.Second)
+		if l, failures := b.list(), metric(t, b.Node(0), "hawser_backup_failures_total"); len(l.Archives) != 1 || failures == 0 {
+			t.Errorf("%v failures, and the files %+v", failures, l)
+		}
+	})
+}
