@@ -50,6 +50,18 @@ func TestRestore_ReportsWhatItLeavesOut(t *testing.T) {
 	c.prints([]string{"snapshot", "restore", c.files[1]}, "not checked")
 }
 
+// Claim: a restore and its dry run count what retention removes after its pause.
+func TestRestore_AnnouncesRetention(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	c.run("retention", "set", "crew", "--keep-all", "--expire-after", "1h")
+	c.run("backup", "now", "--incremental")
+	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
+	for _, args := range [][]string{{"--dry-run"}, nil} {
+		c.prints(append([]string{"snapshot", "restore", c.dir}, args...), "retention is paused until", "then removes 1 agent and 4 versions")
+	}
+}
+
 // Claim: after a rehearsal, every command refuses to choose a history until --from-cluster names one. The
 // restored cluster's own backups neither change a repeated restore nor pass for a check of it.
 func TestRestore_ForkedHistory(t *testing.T) {

@@ -29,6 +29,8 @@ type RestoreOptions struct {
 	WithoutAccess, KeepOpen bool
 	// DryRun only verifies the archive, and checks that the cluster is empty.
 	DryRun bool
+	// PlanRetention requests the field Retention of the result.
+	PlanRetention bool
 }
 
 // Restored is the result of [Restore].
@@ -38,6 +40,8 @@ type Restored struct {
 	// IsCompared is set if the cluster's data was compared with the archive. It is not set after a dry
 	// run, if an earlier call has completed the restore, or if the leader runs a release before 0.4.0.
 	IsCompared bool
+	// Retention is nil if it was not requested, or cannot be determined.
+	Retention *RetentionPlan
 }
 
 // Restore verifies an archive, imports it into an empty cluster, and compares the cluster's data with
@@ -57,22 +61,42 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 		}
 	}
 	if o.DryRun {
-		return r, o.checkEmpty(ctx, conn)
+		err = o.checkEmpty(ctx, conn)
+	} else {
+		r.IsCompared, err = o.importAndCompare(ctx, conn, a, r.Access)
 	}
-	if r.IsCompared, err = o.importAndCompare(ctx, conn, a, r.Access); err != nil {
+	if err != nil {
 		return r, explainImport(err, r.Access)
 	}
-	if o.Continues != "" {
-		if err := conn.Continue(ctx, o.Continues); err != nil {
-			return r, fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", err, o.Continues)
+	var status client.Status
+	if o.PlanRetention {
+		status = o.status(ctx, conn) // read it now, because access control may lock this client out
+	}
+	if !o.DryRun {
+		if err := o.open(ctx, conn, r.Access); err != nil {
+			return r, err
 		}
 	}
-	if r.Access.Enforced && !o.KeepOpen { // enable access control last, because it may lock this client out
-		if err := conn.Access().EnforceRestored(ctx); err != nil {
-			return r, fmt.Errorf("%w; everything was restored, but access control is not enabled yet; repeat the same command", err)
-		}
+	if o.PlanRetention {
+		r.Retention = o.planRetention(ctx, a, status, o.DryRun || r.IsCompared)
 	}
 	return r, nil
+}
+
+// open makes the clients of the replaced cluster switch to the restored cluster, and enables access
+// control.
+func (o RestoreOptions) open(ctx context.Context, conn *client.Client, access snapshot.Access) error {
+	if o.Continues != "" {
+		if err := conn.Continue(ctx, o.Continues); err != nil {
+			return fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", err, o.Continues)
+		}
+	}
+	if access.Enforced && !o.KeepOpen { // enable access control last, because it may lock this client out
+		if err := conn.Access().EnforceRestored(ctx); err != nil {
+			return fmt.Errorf("%w; everything was restored, but access control is not enabled yet; repeat the same command", err)
+		}
+	}
+	return nil
 }
 
 // explainImport adds advice to the errors of an import that concern tokens and rules.

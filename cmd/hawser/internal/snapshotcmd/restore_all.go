@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/snapshot"
@@ -51,7 +52,7 @@ func continuedCluster(c *cli.Context, h snapshot.Header) (string, error) {
 }
 
 // omittedByDesign lists the kinds of data that no archive contains.
-var omittedByDesign = []string{"output streams", "claims", "locks", "the limits of \"hawser limits\"", "agents that could be undeleted", "the audit log"}
+var omittedByDesign = []string{"output streams", "claims", "locks", "quotas and request limits", "deleted agents' versions", "the audit log"}
 
 // importedView is the JSON result of a full restore.
 type importedView struct {
@@ -75,13 +76,38 @@ type importedView struct {
 	Omitted []string `json:"omitted"`
 	// Compared is true if the cluster's data was read back and equals the archive.
 	Compared bool `json:"compared"`
+	// Retention is absent if it cannot be determined.
+	Retention *retentionView `json:"retention,omitempty"`
+}
+
+// retentionView is the JSON form of what retention will remove from a restored cluster.
+type retentionView struct {
+	// PausedUntil is absent if retention is not paused.
+	PausedUntil time.Time `json:"paused_until,omitzero"`
+	Agents      uint64    `json:"agents"`
+	Versions    uint64    `json:"versions"`
+}
+
+// text describes v in one line.
+func (v *retentionView) text() string {
+	removed := cmdutil.Plural(v.Agents, "agent") + " and " + cmdutil.Plural(v.Versions, "version")
+	switch {
+	case v.PausedUntil.IsZero() && v.Versions == 0:
+		return "retention is not paused, and has nothing to remove"
+	case v.PausedUntil.IsZero():
+		return "retention is not paused, and removes " + removed + " at once"
+	case v.Versions == 0:
+		return "retention is paused until " + cmdutil.FormatTime(v.PausedUntil) + ", and has nothing to remove then"
+	}
+	return "retention is paused until " + cmdutil.FormatTime(v.PausedUntil) + ", and then removes " + removed +
+		"; change the policies to keep them, or end the pause with \"hawser retention resume\""
 }
 
 // restoreAll restores a whole archive into an empty cluster.
 func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 	c := r.c
 	options := backupclient.RestoreOptions{Options: displayOptions(r.env), WithoutAccess: c.Bool(flagWithoutAccess), DryRun: c.Bool(cmdutil.FlagDryRun)}
-	options.Stall = stallTimeout(c)
+	options.Stall, options.PlanRetention = stallTimeout(c), true
 	if options.Continues, err = continuedCluster(c, o.Header()); err != nil {
 		return err
 	}
@@ -107,6 +133,9 @@ func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 	}
 	if o.store != nil {
 		view.File = addressOf(o.store, o.file)
+	}
+	if plan := restored.Retention; plan != nil {
+		view.Retention = &retentionView{plan.PausedUntil, plan.Agents, plan.Versions}
 	}
 	noteAccess(r.env, view)
 	return printImported(r.env, c, view, o.Archive)
@@ -168,15 +197,24 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snaps
 	}
 	s := a.Summary()
 	s.Tokens, s.Rules = uint64(view.Tokens), uint64(view.Rules)
-	verb, check := "restored", "checked: the cluster's data equals "+cmdutil.Escape(view.File)+"\n"
+	restored := fmt.Sprintf("%s with %s, as of %s", agentCount(view.Agents, view.Deleted), contentText(s), cmdutil.FormatTime(view.StateTime))
+	var lines []string
 	switch {
 	case view.DryRun:
-		verb, check = "would restore", ""
-	case !view.Compared:
-		check = "not checked: an earlier command has completed this restore, or the nodes are older than 0.4.0\n"
+		lines = []string{"would restore " + restored}
+	case view.Compared:
+		lines = []string{"restored " + restored, "checked: the cluster's data equals " + cmdutil.Escape(view.File)}
+	default:
+		lines = []string{"restored " + restored, "not checked: an earlier command has completed this restore, or the nodes are older than 0.4.0"}
 	}
-	err := env.Printf("%s %s with %s, as of %s\n%snot included: %s\n",
-		verb, agentCount(view.Agents, view.Deleted), contentText(s), cmdutil.FormatTime(view.StateTime), check, cmdutil.Escape(strings.Join(view.Omitted, ", ")))
+	lines = append(lines, "not included: "+cmdutil.Escape(strings.Join(view.Omitted, ", ")))
+	if view.Retention != nil {
+		lines = append(lines, view.Retention.text())
+	}
+	if view.Retention != nil && !view.Retention.PausedUntil.IsZero() && (view.DryRun || view.Compared) {
+		lines = append(lines, fmt.Sprintf("queues wait %v under a concurrency limit, and one interval under a rate", queue.RestoreGrace))
+	}
+	err := env.Printf("%s\n", strings.Join(lines, "\n"))
 	if view.Continues == "" && !view.DryRun && a.Header().Whole() { // a copy of one namespace does not replace its cluster
 		cmdutil.Notef(env.Stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
 			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
