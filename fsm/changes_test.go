@@ -73,17 +73,22 @@ func replayed(t *testing.T, base *snapshot.Archive, increments [][]byte, s incre
 	t.Helper()
 	db := must(engine.Open("replay", engine.Options{FS: vfs.NewMem(), CacheBytes: 1 << 20, MemTableBytes: 1 << 20}))
 	defer db.Discard()
-	r := must(increment.NewReplay(t.Context(), db, base, s))
+	r := increment.NewReplay(db, base, s)
 	for _, file := range increments {
 		if err := r.Apply(t.Context(), must(increment.NewReader(bytes.NewReader(file)))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var file bytes.Buffer
-	if err := r.Export(t.Context(), &file); err != nil {
+	var patch bytes.Buffer
+	result, err := r.Export(t.Context(), &patch)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return opened(t, file.Bytes())
+	a := must(result.Open(bytes.NewReader(patch.Bytes())))
+	if !must(a.Verify(t.Context(), nil)).SHA256 {
+		t.Fatal("the bytes of the result do not match its hash")
+	}
+	return a
 }
 
 // describeItems returns sorted descriptions of the items of archive a for which keep returns true.

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,56 +39,48 @@ func (e *BrokenChainError) Error() string {
 func (e *BrokenChainError) Unwrap() error { return e.Err }
 
 // Chain is the state that results from applying increments to a full archive, in the form of an
-// archive. The caller must close it.
+// archive. Reading it reads the full archive. The caller must close it.
 type Chain struct {
 	*snapshot.Archive
 	// Files lists the full archive and the increments that were applied to it.
 	Files []File
 
-	dir  string
-	file *os.File
+	closeBase func() error
+	// patch is a temporary file that describes the state as changes to the full archive. Its name is
+	// already removed if isUnlinked is set.
+	patch      *os.File
+	isUnlinked bool
 }
 
-// OpenChain applies the increments up to last to the newest full archive before last. It writes the
-// selected agents to an archive in the temporary directory, and needs about twice their stored size
-// there. The first secret, if any, encrypts the temporary files. If the full archive exists but the
-// chain is incomplete, the error is a [*BrokenChainError].
-func OpenChain(ctx context.Context, p Place, last File, secrets encryption.Secrets, s increment.Selection) (_ *Chain, err error) {
+// OpenChain applies the increments up to last to the newest full archive before last, and opens the
+// selected agents of the result. It needs temporary space in proportion to the increments, and checks that
+// space first. The first secret, if any, encrypts the temporary files. The chain reads from p until it is
+// closed, and ctx applies to those reads too. If the full archive exists but an increment is missing or
+// damaged, the error is a [*BrokenChainError].
+func OpenChain(ctx context.Context, p Place, last File, secrets encryption.Secrets, s increment.Selection) (*Chain, error) {
 	l, err := ListAll(ctx, p, last.Cluster, time.Time{})
 	if err != nil {
 		return nil, err
 	}
-	c := &Chain{}
-	if c.dir, err = os.MkdirTemp("", "hawser-chain-"); err != nil {
-		return nil, fmt.Errorf("%w; set TMPDIR to a writable directory with space for the data", err)
+	r, c := chainReader{place: p, listing: l, last: last, secrets: secrets}, &Chain{}
+	if err := r.open(ctx, c, s); err != nil {
+		return nil, errors.Join(explainFull(err), c.Close())
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, c.Close())
-		}
-	}()
-	if c.file, err = os.OpenFile(filepath.Join(c.dir, "archive"), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
-		return nil, err
-	}
-	r := chainReader{place: p, listing: l, last: last, secrets: secrets}
-	if c.Files, err = r.export(ctx, c.dir, s, c.file); err != nil {
-		return nil, err
-	}
-	info, err := c.file.Stat()
-	if err != nil {
-		return nil, err
-	}
-	_ = os.RemoveAll(c.dir) // remove the temporary directory while its file is still open; where the system allows this, even a killed process leaves no file behind
-	c.Archive, err = Read(c.file, info.Size(), secrets)
-	return c, err
+	return c, nil
 }
 
-// Close removes the temporary files.
+// Close closes the full archive and removes the temporary file.
 func (c *Chain) Close() (err error) {
-	if c.file != nil {
-		err = c.file.Close()
+	if c.closeBase != nil {
+		err = c.closeBase()
 	}
-	return errors.Join(err, os.RemoveAll(c.dir))
+	if c.patch == nil {
+		return err
+	}
+	if err = errors.Join(err, c.patch.Close()); c.isUnlinked {
+		return err
+	}
+	return errors.Join(err, os.Remove(c.patch.Name()))
 }
 
 // chainReader reads a backup chain: a full archive and the increments that follow it, up to the
@@ -100,48 +93,88 @@ type chainReader struct {
 	// end is the header of the last increment to restore. If that header is damaged, only end.To is
 	// set, and only its offset is exact.
 	end increment.Header
-	// skipped is the error from the newest full archive that was passed over because it could not
-	// be opened.
-	skipped error
+	// damaged and locked are the errors from the newest full archives that were passed over. An archive is
+	// locked if it needs another key, a newer program or other permissions.
+	damaged, locked error
 }
 
-// export writes the state at the end of the chain to out, and returns the files that it has read. It
-// creates its temporary files in dir.
-func (r *chainReader) export(ctx context.Context, dir string, s increment.Selection, out io.Writer) (files []File, err error) {
+// open sets the fields of c. The caller must close c, also after an error.
+func (r *chainReader) open(ctx context.Context, c *Chain, s increment.Selection) error {
 	base, err := r.findBase(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	a, done, err := Open(ctx, r.place, base.Name, r.secrets)
-	if err != nil {
-		return nil, err
+	var full *snapshot.Archive
+	if full, c.closeBase, err = Open(ctx, r.place, base.Name, r.secrets); err != nil {
+		return err
 	}
-	defer func() { err = errors.Join(err, done()) }()
-	var opts engine.Options
+	// A location can hold the increments of many chains, and each step searches the list.
+	start := full.Header().Position.Offset
+	r.listing.Increments = slices.DeleteFunc(r.listing.Increments, func(f File) bool { return f.To <= start || f.To > r.last.To })
+	if err := r.checkSpace(ctx, start, s); err != nil {
+		return err
+	}
+	if c.patch, err = os.CreateTemp("", tempPattern); err != nil {
+		return fmt.Errorf("%w; set TMPDIR to a writable directory", err)
+	}
+	c.isUnlinked = os.Remove(c.patch.Name()) == nil // where the system can remove an open file, even a killed process does not leave it behind
+	var result *snapshot.PatchWriter
+	if err := withStore(r.secrets, func(db *engine.DB) error {
+		replay := increment.NewReplay(db, full, s)
+		for c.Files = []File{base}; replay.Header().Position.Offset < r.last.To; {
+			next, err := r.applyNext(ctx, replay, c.Files[len(c.Files)-1])
+			if err != nil {
+				return err
+			}
+			c.Files = append(c.Files, next)
+		}
+		return Encrypt(c.patch, r.secrets, func(out io.Writer) (err error) {
+			if result, err = replay.Export(ctx, out); err != nil {
+				return fmt.Errorf("merge %s with its increments: %w", base.Name, err)
+			}
+			return nil
+		})
+	}); err != nil {
+		return err
+	}
+	var patch io.ReaderAt = c.patch
 	if len(r.secrets) > 0 {
-		if opts.Keys, err = encryption.Create(disk.OS, dir, r.secrets, false); err != nil {
-			return nil, err
+		info, err := c.patch.Stat()
+		if err != nil {
+			return err
+		}
+		if patch, _, _, err = encryption.OpenArchive(c.patch, info.Size(), r.secrets); err != nil {
+			return err
+		}
+	}
+	c.Archive, err = result.Open(patch)
+	return err
+}
+
+// tempPattern begins the names of the temporary files.
+const tempPattern = "hawser-chain-"
+
+// storeMemory is the size of the temporary store's cache, and of each of its memtables.
+const storeMemory = 16 << 20
+
+// withStore calls use with an empty store in a temporary directory, which it then removes.
+func withStore(secrets encryption.Secrets, use func(*engine.DB) error) (err error) {
+	dir, err := os.MkdirTemp("", tempPattern)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	opts := engine.Options{CacheBytes: storeMemory, MemTableBytes: storeMemory}
+	if len(secrets) > 0 {
+		if opts.Keys, err = encryption.Create(disk.OS, dir, secrets, false); err != nil {
+			return err
 		}
 	}
 	db, err := engine.Open(filepath.Join(dir, "records"), opts)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer func() { err = errors.Join(err, db.Discard()) }()
-	replay, err := increment.NewReplay(ctx, db, a, s)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", base.Name, err)
-	}
-	// A location can hold the increments of many chains, and each step searches the list.
-	r.listing.Increments = slices.DeleteFunc(r.listing.Increments, func(f File) bool { return f.To <= a.Header().Position.Offset || f.To > r.last.To })
-	for files = []File{base}; replay.Header().Position.Offset < r.last.To; {
-		next, err := r.applyNext(ctx, replay, files[len(files)-1])
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, next)
-	}
-	return files, Encrypt(out, r.secrets, func(out io.Writer) error { return replay.Export(ctx, out) })
+	return errors.Join(use(db), db.Discard())
 }
 
 // findBase returns the full archive from which the restore starts: the newest one whose state
@@ -154,31 +187,52 @@ func (r *chainReader) findBase(ctx context.Context) (_ File, err error) {
 	} else if err != nil {
 		return File{}, err
 	}
+	r.place = listedPlace{r.place}
 	later, earlier := SplitAt(r.listing.Archives, r.last.At)
 	for _, f := range slices.Concat(earlier, later) { // also try archives dated after the increment, because a wrong clock may have dated its base archive too late
 		h, err := ArchiveHeader(ctx, r.place, f, r.secrets)
 		switch {
-		case isUnreadable(err):
-			r.skipped = cmp.Or(r.skipped, err)
+		case errors.Is(err, hawser.ErrCorrupt):
+			r.damaged = cmp.Or(r.damaged, err)
+		case isLocked(err):
+			r.locked = cmp.Or(r.locked, err)
 		case err != nil:
 			return File{}, err
 		case h.Position.Offset > 0 && increment.IsOrdered(h.Position, r.end.To) && (isDamaged || h.Generation == r.end.Generation):
 			return f, nil
 		}
 	}
-	return File{}, errors.Join(r.skipped, corrupt("%s contains no full archive that %s continues", r.place, r.last.Name))
+	if r.locked != nil {
+		return File{}, r.locked
+	}
+	return File{}, errors.Join(r.damaged, corrupt("%s contains no full archive that %s continues", r.place, r.last.Name))
+}
+
+// isLocked reports whether err means that a file needs another key, a newer program or other permissions.
+// A connection that a firewall denies also matches fs.ErrPermission, but is not a *fs.PathError.
+func isLocked(err error) bool {
+	inPath, ok := errors.AsType[*fs.PathError](err)
+	return errors.Is(err, encryption.ErrLocked) || errors.Is(err, hawser.ErrUnimplemented) || ok && errors.Is(inPath, fs.ErrPermission)
+}
+
+// candidates returns the increments whose names cover the changes after offset. The one that ends last is
+// first.
+func (r *chainReader) candidates(offset uint64) (files []File) {
+	for _, f := range r.listing.Increments {
+		if f.From <= offset && offset < f.To {
+			files = append(files, f)
+		}
+	}
+	slices.SortStableFunc(files, func(a, b File) int { return cmp.Or(cmp.Compare(b.To, a.To), cmp.Compare(b.Rewrites, a.Rewrites)) })
+	return files
 }
 
 // applyNext applies the increment that continues the file previous, and returns that increment. If
 // increments overlap, it prefers the one that ends last.
 func (r *chainReader) applyNext(ctx context.Context, replay *increment.Replay, previous File) (File, error) {
 	state := replay.Header()
-	candidates := slices.DeleteFunc(slices.Clone(r.listing.Increments), func(f File) bool {
-		return f.From > state.Position.Offset || f.To <= state.Position.Offset
-	})
-	slices.SortStableFunc(candidates, func(a, b File) int { return cmp.Or(cmp.Compare(b.To, a.To), cmp.Compare(b.Rewrites, a.Rewrites)) })
 	var fault error
-	for _, f := range candidates {
+	for _, f := range r.candidates(state.Position.Offset) {
 		isStarted := false
 		err := withIncrement(ctx, r.place, f, r.secrets, func(in *increment.Reader) error {
 			if isStarted = in.Header().Follows(state) && in.Header().To.Time <= r.end.To.Time; !isStarted {
@@ -196,6 +250,9 @@ func (r *chainReader) applyNext(ctx context.Context, replay *increment.Replay, p
 		}
 		fault = cmp.Or(fault, err)
 	}
+	if fault == nil && r.locked != nil { // the increments before a newer archive may have expired
+		return File{}, r.locked
+	}
 	if fault == nil {
 		next := r.last
 		for _, f := range r.listing.Increments {
@@ -205,5 +262,5 @@ func (r *chainReader) applyNext(ctx context.Context, replay *increment.Replay, p
 		}
 		fault = corrupt("a file is missing between %s and %s: no increment covers the offsets %d-%d", previous.Name, next.Name, state.Position.Offset, next.From)
 	}
-	return File{}, &BrokenChainError{LastGood: previous, Err: errors.Join(r.skipped, fault)}
+	return File{}, &BrokenChainError{LastGood: previous, Err: errors.Join(r.damaged, fault)}
 }

@@ -13,6 +13,10 @@
 // reading other files. This works because an agent never relies on an earlier record of another
 // agent: the increment in which a fork appears contains all data that the fork needs.
 //
-// A [Replay] applies increments to an archive in a temporary store, and writes the result as an
+// A [Replay] collects the records of increments in a temporary store, and merges them with the full
+// archive. It writes the result as a patch that refers to the full archive, and that opens as an
 // ordinary archive. The archive's writer and the cluster's import validate that result.
+//
+// The merge keeps in memory an index of the current agent, the result's table of agents, and about 100
+// bytes for each effect journal, session, transaction and cut.
 package increment

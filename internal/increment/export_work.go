@@ -4,7 +4,6 @@
 package increment
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"maps"
@@ -15,27 +14,94 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
+// workIndex locates the work items of the full archive. Each range extends from the first to the last
+// item of its kind.
+type workIndex struct {
+	inboxes, sessions, transactions, cuts snapshot.Range
+	// journals is sorted by number. owned holds the indexes of the journals that have an owner, sorted
+	// by owner.
+	journals []storedJournal
+	owned    []int
+}
+
+// indexWork reads and counts the work items of the full archive.
+func (x *exporter) indexWork(ctx context.Context) error {
+	w := &x.work
+	if err := x.base.each(ctx, x.base.WorkRange(), func(found *snapshot.Located) error {
+		var r *snapshot.Range
+		switch item := found.Item.(type) {
+		case *snapshot.Inbox, *snapshot.Message:
+			r = &w.inboxes
+		case *snapshot.Session:
+			r = &w.sessions
+		case *snapshot.Journal:
+			w.journals = append(w.journals, newStoredJournal(item))
+			r = &w.journals[len(w.journals)-1].items
+		case *snapshot.Effect:
+			if len(w.journals) == 0 || w.journals[len(w.journals)-1].number != item.Journal {
+				return corrupt("an effect of the full archive does not follow its journal %d", item.Journal)
+			}
+			r = &w.journals[len(w.journals)-1].items
+		case *snapshot.Transaction:
+			r = &w.transactions
+		case *snapshot.Cut:
+			r = &w.cuts
+		default:
+			return errUnexpected(item)
+		}
+		r.From, r.To = cmp.Or(r.From, found.From), found.To
+		x.base.read.Add(found.Item)
+		return nil
+	}); err != nil {
+		return err
+	}
+	slices.SortFunc(w.journals, func(a, b storedJournal) int { return cmp.Compare(a.number, b.number) })
+	for i, j := range w.journals {
+		if j.owner != "" {
+			w.owned = append(w.owned, i)
+		}
+	}
+	slices.SortFunc(w.owned, func(a, b int) int { return cmp.Compare(w.journals[a].owner, w.journals[b].owner) })
+	return nil
+}
+
+// storedInbox is an Inbox item of the full archive, and the range of its messages.
+type storedInbox struct {
+	item     *snapshot.Located
+	messages snapshot.Range
+}
+
+// eachStoredInbox passes the agents' inboxes in the full archive to yield. It also reads the numbers at
+// which new inboxes start.
+func (x *exporter) eachStoredInbox(ctx context.Context, yield func(Key, *storedInbox) error) error {
+	from := x.work.inboxes.From
+	if err := x.base.each(ctx, x.work.inboxes, func(found *snapshot.Located) error {
+		box, ok := found.Item.(*snapshot.Inbox)
+		if !ok {
+			return nil
+		}
+		old := &storedInbox{found, snapshot.Range{From: from, To: found.From}}
+		if box.ID.Name != "" {
+			from = found.To
+			return yield(InboxKey(box.ID), old)
+		}
+		if x.raiseInboxFloor(box); from == found.From {
+			from = found.To
+		}
+		return nil
+	}); err != nil || from == x.work.inboxes.To {
+		return err
+	}
+	return corrupt("the full archive contains messages without an inbox")
+}
+
 // inboxes writes each inbox after its messages. It then writes, for each namespace, the message
 // number at which new inboxes start.
 func (x *exporter) inboxes(ctx context.Context) error {
-	if err := eachOfKind(ctx, &x.store, kindInbox, func(box *snapshot.Inbox) error {
-		if x.isPurged(box.ID) {
-			x.raiseInboxFloor(box)
-			return nil
-		}
-		lower, upper := MessageKey(box.ID, 0), append(MessageKey(box.ID, math.MaxUint64), 0)
-		discarded, ok, err := get[*snapshot.Inbox](&x.store, DiscardedKey(box.ID))
-		if err != nil {
-			return err
-		}
-		if ok {
-			lower = append(MessageKey(box.ID, discarded.Last), 0)
-		}
-		if err := each(ctx, &x.store, lower, upper, x.w.Append); err != nil {
-			return err
-		}
-		return x.w.Append(box)
-	}); err != nil {
+	if err := merge(ctx, &x.store, Key{kindInbox}, Key{kindInbox + 1},
+		func(yield func(Key, *storedInbox) error) error { return x.eachStoredInbox(ctx, yield) },
+		func(old *storedInbox, value []byte) error { return x.inbox(ctx, cmp.Or(old, &storedInbox{}), value) },
+	); err != nil {
 		return err
 	}
 	for _, namespace := range slices.Sorted(maps.Keys(x.inboxFloors)) {
@@ -46,136 +112,47 @@ func (x *exporter) inboxes(ctx context.Context) error {
 	return nil
 }
 
-func (x *exporter) sessions(ctx context.Context) error { return x.copyKind(ctx, kindSession) }
-
-func (x *exporter) cuts(ctx context.Context) error { return x.copyKind(ctx, kindCut) }
-
-// transactions writes the current transactions, and then the remembered ones, oldest first.
-func (x *exporter) transactions(ctx context.Context) error {
-	if err := x.copyKind(ctx, kindTransaction); err != nil {
-		return err
-	}
-	return copySorted(ctx, x, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (uint64, bool) { return t.DecidedAt, true })
-}
-
-// copySorted writes the records with keys in [lower, upper) to the archive. It sorts them in
-// ascending order of the number that the function rank returns for each record's first item, and
-// omits a record if rank returns false.
-func copySorted[T snapshot.Item](ctx context.Context, x *exporter, lower, upper Key, rank func(T) (uint64, bool)) error {
-	type ranked struct {
-		rank uint64
-		key  Key
-	}
-	var records []ranked
-	if err := x.store.scan(ctx, lower, upper, func(key, value []byte) error {
-		items, err := parseItems[T](value)
-		if len(items) > 0 {
-			if n, ok := rank(items[0]); ok {
-				records = append(records, ranked{n, bytes.Clone(key)})
-			}
-		}
-		return err
-	}); err != nil {
-		return err
-	}
-	slices.SortStableFunc(records, func(a, b ranked) int { return cmp.Compare(a.rank, b.rank) })
-	for _, r := range records {
-		value, _, err := x.store.db.Get(r.key)
-		if err != nil {
-			return err
-		}
-		items, err := parseItems[T](value)
-		for i := 0; err == nil && i < len(items); i++ {
-			err = x.w.Append(items[i])
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// maxJournalDepth limits the ancestors of a journal, so that a cycle in a damaged file ends.
-const maxJournalDepth = 256
-
-// parentJournal describes a journal that forks inherit from.
-type parentJournal struct {
-	// owner is the agent that the journal belongs to, or zero if that agent is deleted. In that
-	// case the archive contains only the effects whose sequence numbers are less than the field
-	// below.
-	owner     hawser.AgentID
-	below     uint64
-	isWritten bool
-}
-
-// journals writes the journal of each agent, after the journals that it inherits from.
-func (x *exporter) journals(ctx context.Context) error {
-	parents := map[uint64]*parentJournal{}
-	for _, pass := range []func(*snapshot.Journal) error{
-		func(own *snapshot.Journal) error {
-			line, err := x.ancestry(own.Number)
-			for _, j := range line[:max(len(line)-1, 0)] {
-				p := cmp.Or(parents[j.Parent], &parentJournal{})
-				p.below, parents[j.Parent] = max(p.below, j.Position), p
-			}
-			return err
-		},
-		func(own *snapshot.Journal) error {
-			if p := parents[own.Number]; p != nil {
-				p.owner = own.Owner
-			}
-			return nil
-		},
-		func(own *snapshot.Journal) error { return x.journal(ctx, own, parents) },
-	} {
-		if err := eachOfKind(ctx, &x.store, kindOwner, func(own *snapshot.Journal) error {
-			if x.isPurged(own.Owner) {
-				return nil
-			}
-			return pass(own)
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ancestry returns a journal, followed by its parent and its further ancestors.
-func (x *exporter) ancestry(number uint64) (line []*snapshot.Journal, err error) {
-	for number != 0 {
-		j, ok, err := get[*snapshot.Journal](&x.store, JournalKey(number))
-		if err != nil {
-			return nil, err
-		}
-		if !ok || j.Number != number || len(line) == maxJournalDepth {
-			return nil, corrupt("journal %d is in no file of the chain, or has too many ancestors", number)
-		}
-		line, number = append(line, j), j.Parent
-	}
-	return line, nil
-}
-
-// journal writes an agent's effect journal and the journals that it inherits from. It skips
-// journals that are already written.
-func (x *exporter) journal(ctx context.Context, own *snapshot.Journal, parents map[uint64]*parentJournal) error {
-	line, err := x.ancestry(own.Number)
+// inbox writes the messages and the Inbox item of one agent.
+func (x *exporter) inbox(ctx context.Context, old *storedInbox, value []byte) error {
+	box, err := itemOf[*snapshot.Inbox](old.item, value)
 	if err != nil {
 		return err
 	}
-	for _, j := range slices.Backward(line) {
-		p := cmp.Or(parents[j.Number], &parentJournal{owner: own.Owner})
-		if p.isWritten {
-			continue
-		}
-		p.isWritten, j.Owner = true, p.owner
-		if err := x.w.Append(j); err != nil {
-			return err
-		}
-		isNeeded := func(e *snapshot.Effect) (uint64, bool) { return e.Sequence, !p.owner.IsZero() || e.Sequence < p.below }
-		key := JournalKey(j.Number)
-		if err := copySorted(ctx, x, append(slices.Clip(key), 0), append(key, bytes.Repeat([]byte{0xff}, 17)...), isNeeded); err != nil {
-			return err
-		}
+	id := box.item.ID
+	if x.isPurged(id) {
+		x.raiseInboxFloor(box.item)
+		return nil
 	}
-	return nil
+	lower, upper := MessageKey(id, 0), append(MessageKey(id, math.MaxUint64), 0)
+	if value, _, err = x.store.db.Get(DiscardedKey(id)); err != nil {
+		return err
+	}
+	if len(value) > 0 {
+		discarded, err := parseItem[*snapshot.Inbox](value)
+		if err != nil {
+			return err
+		}
+		lower = append(MessageKey(id, discarded.Last), 0)
+	}
+	keyOf := func(m *snapshot.Message) Key { return MessageKey(m.Agent, m.Number) }
+	if err := eachMerged(ctx, x, old.messages, keyOf, lower, upper, func(m mergedItem[*snapshot.Message]) error { return m.writeTo(x.w) }); err != nil {
+		return err
+	}
+	return box.writeTo(x.w)
+}
+
+func (x *exporter) sessions(ctx context.Context) error {
+	return copyKind[*snapshot.Session](ctx, x, x.work.sessions, kindSession)
+}
+
+func (x *exporter) cuts(ctx context.Context) error {
+	return copyKind[*snapshot.Cut](ctx, x, x.work.cuts, kindCut)
+}
+
+// transactions writes the current transactions, and then the remembered ones, oldest first.
+func (x *exporter) transactions(ctx context.Context) error {
+	if err := copyKind[*snapshot.Transaction](ctx, x, x.work.transactions, kindTransaction); err != nil {
+		return err
+	}
+	return copySorted(ctx, x, x.work.transactions, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (uint64, bool) { return t.DecidedAt, true })
 }

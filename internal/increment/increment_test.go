@@ -80,30 +80,32 @@ func decode(file []byte) (records []increment.Record, err error) {
 // restore applies an increment to an empty archive, and returns the resulting archive.
 func restore(t *testing.T, file []byte) (*snapshot.Archive, error) {
 	t.Helper()
-	var empty, out bytes.Buffer
-	w, err := snapshot.NewWriter(&empty, snapshot.Header{ClusterID: header.ClusterID, Generation: 1, CreatedAt: time.Unix(1, 0), Work: true, Position: header.From})
-	err = errors.Join(err, w.Close())
-	base, openErr := snapshot.Open(bytes.NewReader(empty.Bytes()), int64(empty.Len()))
+	return restoreOn(t, archiveOf(t, baseHeader), file)
+}
+
+// restoreOn applies an increment to the archive full, and returns the resulting archive.
+func restoreOn(t *testing.T, full, file []byte) (*snapshot.Archive, error) {
+	t.Helper()
+	var out bytes.Buffer
+	base, openErr := snapshot.Open(bytes.NewReader(full), int64(len(full)))
 	db, dbErr := engine.Open("replay", engine.Options{FS: vfs.NewMem(), CacheBytes: 1 << 16, MemTableBytes: 1 << 18})
-	if err := errors.Join(err, openErr, dbErr); err != nil {
+	if err := errors.Join(openErr, dbErr); err != nil {
 		t.Fatal(err)
 	}
 	defer db.Discard()
-	replay, err := increment.NewReplay(t.Context(), db, base, increment.Selection{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	replay := increment.NewReplay(db, base, increment.Selection{})
 	r, err := increment.NewReader(bytes.NewReader(file))
 	if err == nil {
 		err = replay.Apply(t.Context(), r)
 	}
-	if err == nil {
-		err = replay.Export(t.Context(), &out)
-	}
 	if err != nil {
 		return nil, err
 	}
-	return snapshot.Open(bytes.NewReader(out.Bytes()), int64(out.Len()))
+	result, err := replay.Export(t.Context(), &out)
+	if err != nil {
+		return nil, err
+	}
+	return result.Open(bytes.NewReader(out.Bytes()))
 }
 
 // Claim: the recorded file of this format stays readable, and restores the same data.

@@ -4,6 +4,7 @@
 package increment
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 
@@ -32,8 +33,16 @@ const (
 	kindPurged      = 'R'
 )
 
+// kindContinued exists only in the store of a [Replay]. It marks an agent whose history an increment
+// continues and that the full archive must therefore contain. The value is the agent's purgedKey.
+const kindContinued = 'a'
+
 // Key identifies the archive items of one record. Keys sort in the order of an archive.
 type Key []byte
+
+func (k Key) isIn(lower, upper Key) bool {
+	return bytes.Compare(k, lower) >= 0 && bytes.Compare(k, upper) < 0
+}
 
 func nameKey(kind byte, namespace, name string) Key {
 	return append(append(append(Key{kind}, namespace...), 0), name...)

@@ -4,6 +4,7 @@
 package increment
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -21,6 +22,11 @@ type Selection struct{ Namespace, Prefix string }
 
 func (s Selection) isAll() bool { return s.Namespace == "" }
 
+// Needs reports whether a [Replay] with this selection applies the record.
+func (s Selection) Needs(rec Record) bool {
+	return len(rec.Users) == 0 || slices.ContainsFunc(rec.Users, s.contains)
+}
+
 func (s Selection) contains(id hawser.AgentID) bool {
 	return s.isAll() || id.Namespace == s.Namespace &&
 		(s.Prefix == "" || id.Name == s.Prefix || strings.HasPrefix(id.Name, strings.TrimSuffix(s.Prefix, "/")+"/"))
@@ -29,6 +35,7 @@ func (s Selection) contains(id hawser.AgentID) bool {
 // Replay computes the state at the end of a chain: a full archive and the increments after it. It is
 // not safe for concurrent use, and must not be used after an error.
 type Replay struct {
+	base      base
 	store     store
 	selection Selection
 	header    snapshot.Header
@@ -41,21 +48,16 @@ type Replay struct {
 	purged map[string]bool
 }
 
-// NewReplay loads the selected part of base into db, which must be empty.
-func NewReplay(ctx context.Context, db *engine.DB, base *snapshot.Archive, s Selection) (*Replay, error) {
-	r := &Replay{
-		store: store{db: db}, selection: s, header: base.Header(),
+// NewReplay returns a Replay that starts with the selected part of the archive full. It stores the records
+// of the increments in db, which must be empty. It does not read the archive before [Replay.Export].
+func NewReplay(db *engine.DB, full *snapshot.Archive, s Selection) *Replay {
+	return &Replay{
+		base: base{Archive: full, cursor: full.NewCursor()}, store: store{db: db}, selection: s, header: full.Header(),
 		floors: map[string]snapshot.Floor{}, inboxFloors: map[string]uint64{}, purged: map[string]bool{},
 	}
-	l := loader{Replay: r}
-	load := l.all
-	if !s.isAll() {
-		load = l.selected
-	}
-	return r, errors.Join(load(ctx, base), r.store.commit())
 }
 
-// Header returns the header of the file that was applied last, in the form of an archive's header.
+// Header returns the header of the full archive, with the changes of the increments so far.
 func (r *Replay) Header() snapshot.Header { return r.header }
 
 // Apply applies an increment, which must follow the current state; see [Header.Follows].
@@ -65,14 +67,15 @@ func (r *Replay) Apply(ctx context.Context, in *Reader) error {
 	}
 	complete := map[hawser.AgentID]bool{}
 	for rec, err := range in.Records() {
-		if err = errors.Join(err, ctx.Err()); err == nil && (len(rec.Users) == 0 || slices.ContainsFunc(rec.Users, r.selection.contains)) {
+		if err = errors.Join(err, ctx.Err()); err == nil && r.selection.Needs(rec) {
 			err = r.apply(rec, complete)
 		}
 		if err != nil {
 			return errors.Join(err, r.store.commit())
 		}
 	}
-	r.header = in.Header().Archive()
+	h, to := &r.header, in.Header()
+	h.Revision, h.CreatedAt, h.Position, h.Continues, h.Work = to.Revision, to.CreatedAt, to.To, cmp.Or(to.Continues, h.Continues), true
 	return r.store.commit()
 }
 
@@ -82,10 +85,15 @@ func (r *Replay) apply(rec Record, complete map[hawser.AgentID]bool) error {
 	case kind == kindPurged:
 		r.purged[string(rec.Key)] = true
 		return nil
+	case kind == kindAccess:
+		r.header.AccessWithheld = false
 	case kind == kindComplete:
 		for _, id := range rec.Users {
 			complete[id] = true
 			delete(r.purged, string(purgedKey(id)))
+			if err := r.store.forget(nameKey(kindContinued, id.Namespace, id.Name)); err != nil {
+				return err
+			}
 		}
 		return nil
 	case kind == kindFloor:
@@ -101,15 +109,27 @@ func (r *Replay) apply(rec Record, complete map[hawser.AgentID]bool) error {
 		}
 		return err
 	case kind == kindAgent && len(rec.Users) == 1 && !complete[rec.Users[0]]:
-		_, isKnown, err := r.store.db.Get(rec.Key)
-		if err != nil {
+		if err := r.checkKnown(rec.Key, rec.Users[0]); err != nil {
 			return err
-		}
-		if !isKnown { // the agent was purged from the full archive
-			r.purged[string(purgedKey(rec.Users[0]))] = true
 		}
 	}
 	return r.store.set(rec.Key, rec.Value)
+}
+
+// checkKnown handles an agent whose history an increment continues. If the current state lacks the agent,
+// a purge has removed it from an earlier file. [exporter.findPurged] checks the full archive for all such
+// agents at once, because each search of its table would be a read.
+func (r *Replay) checkKnown(key Key, id hawser.AgentID) error {
+	value, isChanged, err := r.store.db.Get(key)
+	switch {
+	case err != nil:
+		return err
+	case !isChanged:
+		return r.store.set(nameKey(kindContinued, id.Namespace, id.Name), purgedKey(id))
+	case len(value) == 0:
+		r.purged[string(purgedKey(id))] = true
+	}
+	return nil
 }
 
 func (r *Replay) raiseFloor(to snapshot.Floor) {

@@ -1,0 +1,121 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package increment_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/increment"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// baseHeader is the header of an archive that the test increments continue.
+var baseHeader = snapshot.Header{ClusterID: header.ClusterID, Generation: 1, CreatedAt: time.Unix(1, 0), Work: true, Position: header.From}
+
+func archiveOf(t *testing.T, h snapshot.Header, items ...snapshot.Item) []byte {
+	t.Helper()
+	var file bytes.Buffer
+	w, err := snapshot.NewWriter(&file, h)
+	for _, item := range items {
+		err = errors.Join(err, w.Append(item))
+	}
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+// agentWith returns an Agent item, a Segment item, its content and a version of that content.
+func agentWith(name string, segment uint64) []snapshot.Item {
+	state := []byte("state")
+	return []snapshot.Item{
+		&snapshot.Agent{ID: hawser.AgentID{Namespace: "default", Name: name}, Head: 1, Live: 1, Versions: 1},
+		&snapshot.Segment{ID: segment, Shared: true},
+		&snapshot.Content{Segment: segment, Content: record.EncodeKeyframe(state)},
+		&snapshot.Version{Kind: hawser.RequestSave, Segment: segment, Version: hawser.Version{
+			Number: 1, Size: int64(len(state)), SHA256: sha256.Sum256(state), State: hawser.VersionLive, CreatedAt: time.Unix(1, 0),
+		}},
+	}
+}
+
+// Claim: the merge fails if the full archive has fewer items of some kind than its summary counts.
+func TestReplay_ComparesCounts(t *testing.T) {
+	id := hawser.AgentID{Namespace: "default", Name: "z"}
+	base := archiveOf(t, baseHeader, append(agentWith("z", 5),
+		&snapshot.Message{Message: hawser.Message{Agent: id, Number: 1, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}}, &snapshot.Inbox{ID: id, Last: 1})...)
+	if _, err := restoreOn(t, base, sample(t)); err != nil {
+		t.Fatal(err)
+	}
+	const trailerSize, frameHeaderSize = 88, 16
+	offset := base[len(base)-trailerSize+28:][:8]
+	for tag, want := range map[byte]string{1: "agents", 3: "versions", 10: "contents", 17: "messages"} {
+		forged := bytes.Clone(base)
+		frame := forged[binary.BigEndian.Uint64(offset) : len(base)-trailerSize]
+		payload := frame[frameHeaderSize:]
+		for rest := payload; len(rest) > 0; {
+			if rest[0] == tag {
+				rest[1]++
+			}
+			_, n := binary.Uvarint(rest[1:])
+			rest = rest[1+n:]
+		}
+		binary.BigEndian.PutUint32(frame[12:], record.Checksum(slices.Concat(offset, frame[:12], payload)))
+		if _, err := restoreOn(t, forged, sample(t)); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "read 1 "+want) {
+			t.Errorf("%s: %v", want, err)
+		}
+	}
+}
+
+// Claim: an increment may refer to any content of the full archive, even to that of a later agent. A content
+// that no file has is an error.
+func TestReplay_FindsContentsOfOtherAgents(t *testing.T) {
+	base := archiveOf(t, baseHeader, agentWith("z", 5)...)
+	for segment, exists := range map[uint64]bool{5: true, 6: false} {
+		id, items := hawser.AgentID{Namespace: "default", Name: "a"}, agentWith("a", segment)
+		users := []hawser.AgentID{id}
+		a, err := restoreOn(t, base, encode(t, func(w *increment.Writer) error {
+			return errors.Join(w.Put(increment.CompleteKey(id), users), w.Put(increment.AgentKey(id), users, items[0]), w.Put(increment.VersionKey(id, 1), users, items[3]))
+		}))
+		if !exists {
+			if !errors.Is(err, hawser.ErrCorrupt) {
+				t.Errorf("a missing segment: %v", err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if report, err := a.Verify(t.Context(), nil); err != nil || !report.OK() || report.Versions != 2 {
+			t.Errorf("got %+v, %v", report, err)
+		}
+	}
+}
+
+// Claim: the result keeps the predecessor of the cluster from the full archive. Its tokens and rules count as
+// withheld until an increment sets them.
+func TestReplay_KeepsHeader(t *testing.T) {
+	h := baseHeader
+	h.Continues, h.AccessWithheld = [16]byte{7}, true
+	withAccess := encode(t, func(w *increment.Writer) error { return w.Put(increment.AccessKey(), nil, &snapshot.Enforcement{}) })
+	for setsAccess, file := range map[bool][]byte{false: sample(t), true: withAccess} {
+		a, err := restoreOn(t, archiveOf(t, h), file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := header.Archive()
+		want.Continues, want.Access, want.AccessWithheld = h.Continues, setsAccess, !setsAccess
+		if a.Header() != want {
+			t.Errorf("got %+v, want %+v", a.Header(), want)
+		}
+	}
+}
