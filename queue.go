@@ -25,7 +25,9 @@ const (
 	// LabelListen is "true" or "false", and sets whether an unread message makes the agent due.
 	LabelListen = "hawser.listen"
 	// LabelLimit names a concurrency or rate limit. All agents with the same value share that
-	// limit, across all queues with the same prefix.
+	// limit, across all queues with the same prefix. If access control lets the writer of the label
+	// write only a part of that prefix, the limit belongs to that part, and the cluster stores the
+	// value as "@PART//NAME".
 	LabelLimit = "hawser.limit"
 	// LabelConcurrency is the max number of agents with the same [LabelLimit] that may be claimed
 	// at once.

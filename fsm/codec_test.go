@@ -127,6 +127,8 @@ var (
 		&stream.SetKey{Key: [32]byte{1}},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
+		&queue.Serve{Prefix: sampleSave.Agent, Owner: "acme"},
+		&history.Fork{Agent: sampleSave.Agent, Request: sampleSave.Request, Source: sampleRef.Agent, LimitScope: "runs/acme"},
 		&queue.Unserve{Prefix: sampleSave.Agent},
 		&queue.Backfill{Agents: []hawser.AgentID{sampleSave.Agent}, Scope: sampleSave.Agent, Serial: 300, After: sampleSave.Agent},
 		&history.ReplaceFor{Agent: sampleSave.Agent, Replace: history.Replace{Segment: 300, Position: 301, Stamp: 302, Content: sampleSave.Content}},

@@ -31,6 +31,12 @@ var modelLimits = map[string]struct {
 	"both": {1, 20 * time.Millisecond, []string{"hawser.concurrency=1", "hawser.rate=1/20"}},
 }
 
+// modelTenants holds the prefix that each generated identity may write.
+var modelTenants = map[string]string{"workers": "", "chat": "chat", "vip": "chat/vip", "ada": "runs/a"}
+
+// limitName returns the name of the limit in a label, without its scope.
+func limitName(key string) string { return key[strings.LastIndexByte(key, '/')+1:] }
+
 // queueModel recomputes the queues from the agents, without reading the index.
 type queueModel struct {
 	// served maps each prefix registered with Serve to the name of the label that holds its agents'
@@ -43,6 +49,8 @@ type queueModel struct {
 	now    int64
 	// restored is the time of the last restore or of its continuation, or 0.
 	restored int64
+	// isEnforced is set while access control is on, with the rules in modelTenants.
+	isEnforced bool
 }
 
 // dueMemory models what the index remembers about an agent's last claim, such as whether it expired
@@ -145,13 +153,29 @@ func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
 	prefix, topic, wake, listens := m.place(name, head.Labels)
 	a := dueAgent{ID: queue.ID{Namespace: id.Namespace, Prefix: prefix, Topic: topic}, isRunning: agent.Busy, time: math.MaxInt64}
 	a.limit = [2]string{prefix, head.Labels["hawser.limit"]}
+	users := prefix // the prefix that a user of the limit must be allowed to write
+	if scope, name, ok := strings.Cut(strings.TrimPrefix(a.limit[1], "@"), "//"); ok {
+		if strings.HasPrefix(prefix+"/", scope+"/") {
+			a.limit[1] = name
+		} else {
+			users = scope
+		}
+	}
+	identity, err := v.Claims().Identity(agent)
+	if err != nil {
+		return dueAgent{}, err
+	}
+	mayWrite := func(p string) bool { return strings.HasPrefix(p+"/", modelTenants[identity]+"/") }
+	if m.isEnforced && modelTenants[identity] != "" && !mayWrite(prefix) && !mayWrite(users) {
+		a.limit[1] = ""
+	}
 	k := m.memoryOf(name)
 	if k.version != head.Number {
 		k.version, k.notBefore, k.isPostponed = head.Number, 0, false
 	}
 	if owner != nil && owner.Number != k.token {
 		k.token, k.expired, k.isPostponed = owner.Number, 0, false
-		m.rates[a.limit] = max(m.rates[a.limit], owner.Since+int64(modelLimits[a.limit[1]].interval))
+		m.rates[a.limit] = max(m.rates[a.limit], owner.Since+int64(modelLimits[limitName(a.limit[1])].interval))
 	}
 	if head.Labels["hawser.finished"] != "" && head.Origin.IsZero() {
 		return a, nil
@@ -173,7 +197,7 @@ func (m *queueModel) read(v *fsm.View, name string) (dueAgent, error) {
 
 // allowedAt returns the time from which an unclaimed agent can be claimed.
 func (m *queueModel) allowedAt(a *dueAgent) int64 {
-	bounds, running := modelLimits[a.limit[1]], 0
+	bounds, running := modelLimits[limitName(a.limit[1])], 0
 	for _, other := range m.agents {
 		if other.isRunning && other.limit == a.limit {
 			running++
@@ -232,7 +256,7 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 				return fmt.Errorf("%s comes before %s", otherName, name)
 			}
 		}
-		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[a.limit[1]].interval)
+		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[limitName(a.limit[1])].interval)
 		granted[a.Topic]++
 	}
 	if left := m.candidates(c, now, granted); len(claimed) < len(c.Leases) && len(left) > 0 {
@@ -274,7 +298,7 @@ func (m *queueModel) isFirstOfLane(name string) bool {
 // its limit allowed. That holds for a rate, and for any limit in a restored cluster.
 func (m *queueModel) mayWaitLonger(q hawser.Queue) bool {
 	for _, a := range m.agents {
-		if a.Prefix == q.Prefix && a.Topic == q.Topic && (modelLimits[a.limit[1]].interval > 0 || m.restored != 0 && a.limit[1] != "") {
+		if a.Prefix == q.Prefix && a.Topic == q.Topic && (modelLimits[limitName(a.limit[1])].interval > 0 || m.restored != 0 && a.limit[1] != "") {
 			return true
 		}
 	}

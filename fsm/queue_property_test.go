@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/access"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
@@ -50,14 +51,16 @@ func TestQueues_MatchRecomputation(t *testing.T) {
 }
 
 // At level 5, the queues also equal the recomputation while the cluster is lost and restored again
-// and again, and continues the lost cluster at any later time.
+// and again, and continues the lost cluster at any later time. Several identities claim agents, and
+// name limits of their own. Every second cluster has access control.
 func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 1))
 	g := &queueGenerator{queueTester: newQueueTester(t, table.Level5), rng: rng, model: newQueueModel(), done: map[string]int{}}
-	for life := range 5 {
+	for life := range 6 {
 		if life > 0 {
 			g.restore()
 		}
+		g.guard(life%2 == 1)
 		continueAt := rng.IntN(300)
 		for i := range 400 {
 			if g.stamp += rng.Int64N(8e6); rng.IntN(60) == 0 {
@@ -72,6 +75,9 @@ func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
 	}
 	if g.done["grants"] < 25 {
 		t.Errorf("only %d agents were claimed", g.done["grants"])
+	}
+	for _, prefix := range []string{"chat", "chat/vip"} {
+		g.run(&queue.Unserve{Prefix: agentID(prefix)})
 	}
 	g.checkEmptied()
 }
@@ -92,6 +98,26 @@ type queueGenerator struct {
 func pick[T any](rng *rand.Rand, items ...T) T { return items[rng.IntN(len(items))] }
 
 func (g *queueGenerator) name() string { return pick(g.rng, queueAgents...) }
+
+// guard gives the identities their rules, and turns access control on or leaves it off.
+func (g *queueGenerator) guard(isEnforced bool) {
+	for identity, prefix := range modelTenants {
+		g.allow(identity, prefix)
+	}
+	g.do(&access.Enforce{On: isEnforced})
+	g.model.isEnforced = isEnforced
+}
+
+// identity returns a random identity. It is empty below level 5, and sometimes at that level.
+func (g *queueGenerator) identity() string {
+	if g.m.Info().Level < table.Level5 {
+		return ""
+	}
+	return pick(g.rng, "", "workers", "chat", "vip", "ada")
+}
+
+// scope returns the scope of a random writer's limits, which is often empty.
+func (g *queueGenerator) scope() string { return modelTenants[pick(g.rng, "", g.identity())] }
 
 // run applies a command, completes any reindexing that the command starts, and then checks the
 // index of due agents.
@@ -140,9 +166,9 @@ func (g *queueGenerator) step() {
 		g.send(name)
 	case n < 50:
 		g.claim()
-	case n < 55:
+	case n < 55 || n < 62 && g.model.isEnforced:
 		lease := g.newLease()
-		g.run(&claim.OpenLease{Lease: lease, Instance: "other", TTL: time.Minute})
+		g.run(&claim.OpenLease{Lease: lease, Instance: "other", TTL: time.Minute, Owner: g.identity()})
 		g.run(&claim.Acquire{Resource: claim.Of(id), Lease: lease})
 	case n < 75:
 		g.release(id)
@@ -156,7 +182,7 @@ func (g *queueGenerator) step() {
 		g.run(&history.Undelete{Agent: id})
 	case n < 87:
 		g.run(&history.Delete{Agent: id, Request: request, Fence: fence})
-		g.run(&history.Fork{Agent: id, Request: g.request(name), Source: agentID(g.name()), Fence: fence})
+		g.run(&history.Fork{Agent: id, Request: g.request(name), Source: agentID(g.name()), Fence: fence, LimitScope: g.scope()})
 	case n < 90:
 		g.run(&history.Rollback{Agent: id, Request: request, Number: a.Head - min(a.Head, g.rng.Uint64N(3)), Fence: fence, Force: fence == 0})
 	case n < 93:
@@ -171,7 +197,7 @@ func (g *queueGenerator) operate(a *table.Agent) {
 	prefix := agentID(pick(g.rng, "chat", "chat/vip"))
 	switch g.rng.IntN(7) {
 	case 0, 1:
-		g.run(&queue.Serve{Prefix: prefix, WakeLabel: pick(g.rng, "", "due")})
+		g.run(&queue.Serve{Prefix: prefix, WakeLabel: pick(g.rng, "", "due"), Owner: g.identity()})
 	case 2:
 		g.run(&queue.Unserve{Prefix: prefix})
 	case 3:
@@ -207,7 +233,11 @@ func (g *queueGenerator) labels(name string) (labels []string) {
 	maybe(4, "hawser.listen="+pick(g.rng, "true", "false"))
 	maybe(12, "hawser.finished=true")
 	key := pick(g.rng, "one", "two", "slow", "both")
-	maybe(2, append([]string{"hawser.limit=" + key}, modelLimits[key].labels...)...)
+	numbers := modelLimits[key].labels
+	if scope := g.scope(); scope != "" {
+		key = "@" + scope + "//" + key
+	}
+	maybe(2, append([]string{"hawser.limit=" + key}, numbers...)...)
 	return labels
 }
 

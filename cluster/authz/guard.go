@@ -262,7 +262,8 @@ func (g *Guard) Answer(a Admitted, resp any, err error) (any, error) {
 }
 
 // Submit authorizes a command before the leader proposes it, using the latest rules and the checks
-// that depend on state. Commands that do not come from a client are always allowed.
+// that depend on state. It may edit the command, to keep the caller's limits and served prefixes
+// apart from those of other tenants. Commands that do not come from a client are always allowed.
 func (g *Guard) Submit(ctx context.Context, command fsm.Command) error {
 	c, p := callerOf(ctx), g.current.Load()
 	if c == nil || c.row == nil || !p.enforced {
@@ -273,5 +274,8 @@ func (g *Guard) Submit(ctx context.Context, command fsm.Command) error {
 			return err
 		}
 	}
-	return g.checkState(p, c, command)
+	if err := g.checkState(p, c, command); err != nil {
+		return err
+	}
+	return g.separateTenants(p, c, command)
 }

@@ -90,3 +90,17 @@ func (c Claims) Owner(a *table.Agent) (*Holder, error) {
 	}
 	return r.Live(), nil
 }
+
+// Identity returns the identity whose lease holds an agent's claim, even if that claim is ending.
+// The result is empty if the agent is not claimed, or if the lease was opened without an identity.
+func (c Claims) Identity(a *table.Agent) (string, error) {
+	r, err := c.resource(Of(a.ID))
+	if err != nil || len(r.Holders) == 0 {
+		return "", err
+	}
+	l, err := c.lease(r.Holders[0].Lease)
+	if err != nil {
+		return "", err
+	}
+	return l.Owner, nil
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -23,6 +24,9 @@ type Fork struct {
 	Instance string
 	// Fence is the token of the caller's claim on the new agent, as in [Save].
 	Fence uint64
+	// LimitScope, if not empty, is the prefix to which a limit in the copied labels belongs; see
+	// [queue.InScope]. It needs [table.Level5].
+	LimitScope string
 }
 
 // Fields implements [table.Record].
@@ -33,6 +37,10 @@ func (q *Fork) Fields(f *table.Fields) {
 	f.Uint(&q.Number)
 	f.String(&q.Instance)
 	f.Uint(&q.Fence)
+	if f.More(q.LimitScope != "") {
+		f.String(&q.LimitScope)
+		f.Check(q.LimitScope != "")
+	}
 }
 
 // Traits implements fsm.Treated.
@@ -66,7 +74,7 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := quota.Check(c.Tx, "fork", quota.Growth{Agent: a}); err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
-	rec, refusal, err := c.CopyVersion(q.Source, q.Number)
+	rec, refusal, err := q.copySource(c)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -81,6 +89,25 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	return c.AddVersion(a, rec, false)
+}
+
+// copySource returns the record of the fork's first version. It changes nothing if it refuses.
+func (q *Fork) copySource(c Histories) (rec *table.VersionRecord, refusal, err error) {
+	if q.LimitScope == "" {
+		return c.CopyVersion(q.Source, q.Number)
+	}
+	origin, refusal, err := c.restorable(q.Source, q.Number)
+	if err != nil || refusal != nil {
+		return nil, refusal, err
+	}
+	labels, refusal := queue.InScope("fork", q.Agent, origin.Labels, q.LimitScope)
+	if refusal != nil {
+		return nil, refusal, nil
+	}
+	if rec, refusal, err = c.CopyVersion(q.Source, q.Number); rec != nil {
+		rec.Labels = labels
+	}
+	return rec, refusal, err
 }
 
 // share marks the segment that contains location at, and all its ancestors, as shared between

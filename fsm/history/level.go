@@ -16,8 +16,13 @@ func (s *Save) FieldLevel() uint32 {
 	return table.JoinerLevel(s.Agent)
 }
 
-// FieldLevel returns the feature level that the new agent's name needs.
-func (q *Fork) FieldLevel() uint32 { return table.JoinerLevel(q.Agent) }
+// FieldLevel returns the feature level that the new agent's name and the field LimitScope need.
+func (q *Fork) FieldLevel() uint32 {
+	if q.LimitScope != "" {
+		return table.Level5
+	}
+	return table.JoinerLevel(q.Agent)
+}
 
 // FieldLevel returns the highest feature level that any of the saves needs.
 func (s *SaveAll) FieldLevel() (level uint32) {

@@ -76,7 +76,7 @@ func (b *Backfill) Fields(f *table.Fields) {
 
 // Apply implements fsm.Command.
 func (b *Backfill) Apply(tx *table.Tx) (table.Result, error) {
-	x := Index{tx}
+	x := Index{Tx: tx}
 	if len(b.Agents) > maxBackfill {
 		return tx.Refuse(table.Invalid("backfill", "too many agents"))
 	}

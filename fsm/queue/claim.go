@@ -101,7 +101,7 @@ func (c *Claim) Apply(tx *table.Tx) (table.Result, error) {
 		slices.ContainsFunc(c.Topics, func(t Topic) bool { return !IsTopic(t.Name) }) {
 		return tx.Refuse(table.Invalid("claim due", "invalid prefix or topic, or too many leases or topics"))
 	}
-	s := selection{Index: Index{tx}, command: c}
+	s := selection{Index: Index{Tx: tx, isGranting: true}, command: c}
 	for _, t := range c.Topics {
 		s.sources = append(s.sources, source{Candidate: Candidate{Topic: t}, isStale: true})
 	}
@@ -337,7 +337,7 @@ func (p *Postpone) Apply(tx *table.Tx) (table.Result, error) {
 	if _, refusal, err := (claim.Claims{Tx: tx}).Authorise("postpone", agent, claim.Authority{Fence: p.Fence}); err != nil || refusal != nil {
 		return tx.RefuseOr(refusal, err)
 	}
-	_, err = Index{tx}.refresh(p.Agent, func(a *attempts) {
+	_, err = Index{Tx: tx}.refresh(p.Agent, func(a *attempts) {
 		if !a.isPostponed && p.Delay > 0 { // a retry of the command must not count as a second failure
 			a.failures++
 		}

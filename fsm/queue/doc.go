@@ -30,6 +30,12 @@
 // A key has at most 64 lanes, which bounds the work of a refresh. Agents of further topics are on
 // the timeline themselves, and [Claim] moves them back by a second if their key is full.
 //
+// # Tenants
+//
+// From level 5 on, an identity that may write only a part of a queue's prefix cannot use the
+// prefix's limits. The leader stores the limit key in its saves with a scope ([InScope]), so archives
+// keep the separation. The index does not count its claims under any other limit.
+//
 // # After a restore
 //
 // Archives hold neither claims nor the times of grants. From level 5 on, a restored cluster therefore
@@ -49,6 +55,7 @@
 //	l limit topic 0 time name   agent in a lane
 //	m                           counters
 //	q queue                     counts of a queue
+//	s identity 0                number of prefixes that an identity has served
 //	t queue time name           agent on the timeline
 //	w lease 0 ns 0 name         agent that is due when the lease ends
 //	x time digests              unused limit key, by the time at which its rate stops mattering

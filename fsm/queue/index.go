@@ -14,7 +14,11 @@ import (
 
 // Index provides access to the index of due agents, in a batch with its pending changes or in a
 // view.
-type Index struct{ *table.Tx }
+type Index struct {
+	*table.Tx
+	// isGranting is set while a [Claim] is applied. Its caller may write the queue's whole prefix.
+	isGranting bool
+}
 
 // entry is the stored record of an agent in the index. The zero value means no entry.
 type entry struct {
@@ -24,6 +28,9 @@ type entry struct {
 	// in the queue's list of timers. isLaned is set if the agent is in the waiting list (a [lane])
 	// of a concurrency or rate limit.
 	isTimer, isLaned bool
+	// uncounted is the limit key of a claimed agent whose holder may not use that limit. The field
+	// limit is then empty. It is stored from [table.Level5] on.
+	uncounted string
 	attempts
 }
 
@@ -66,9 +73,13 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
-	if f.More(!e.lease.IsZero()) {
+	if f.More(!e.lease.IsZero() || e.uncounted != "") {
 		f.Raw(e.lease[:])
-		f.Check(!e.lease.IsZero())
+		if f.More(e.uncounted != "") {
+			f.String(&e.uncounted)
+			f.Check(e.uncounted != "")
+		}
+		f.Check(!e.lease.IsZero() || e.uncounted != "")
 	}
 	f.Check(e.exists())
 }
@@ -140,11 +151,15 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 	}
 	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy
 	e.limit, e.bounds = limitOf(head.Labels)
+	e.limit = x.keyIn(e.prefix, e.limit)
 	e.attempts = old.at(a.Live, edit)
 	if a.Busy {
 		owner, err := claim.Claims{Tx: x.Tx}.Owner(a)
 		if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
 			e.epoch, e.expired, e.isPostponed, granted = owner.Number, 0, false, owner.Since
+		}
+		if err == nil {
+			err = x.checkHolder(a, old, &e, granted != 0)
 		}
 		return e, granted, err
 	}

@@ -16,9 +16,14 @@ import (
 // must not change.
 const maxServedPerNamespace, maxServed = 1_000, 10_000
 
+// servedShare limits the served prefixes of one identity. The identity may add a prefix while it has
+// fewer than servedShare times the free ones, in the namespace and in the cluster. It thus gets 90 %
+// of the prefixes that others do not use. The value is part of [table.Level5] and must not change.
+const servedShare = 9
+
 // served is an agent name prefix that was registered with [Serve]. Its agents are in its queue even
-// without a queue label.
-type served struct{ prefix, wakeLabel string }
+// without a queue label. owner is [Serve].Owner, and is stored from [table.Level5] on.
+type served struct{ prefix, wakeLabel, owner string }
 
 // servedRow holds the prefixes of a namespace that were registered with [Serve], in ascending
 // order.
@@ -46,6 +51,13 @@ func (r *servedRow) Fields(f *table.Fields) {
 	f.Format()
 	for i := range table.Items(f, 2, &r.prefixes) {
 		f.String(&r.prefixes[i].prefix, &r.prefixes[i].wakeLabel)
+	}
+	hasOwner := func(s served) bool { return s.owner != "" }
+	if f.More(slices.ContainsFunc(r.prefixes, hasOwner)) {
+		for i := range r.prefixes {
+			f.String(&r.prefixes[i].owner)
+		}
+		f.Check(slices.ContainsFunc(r.prefixes, hasOwner))
 	}
 }
 
@@ -81,12 +93,27 @@ type Serve struct {
 	// claims. A [Claim] therefore only reserves its agents, and does not make their writes require
 	// a fence.
 	WakeLabel string
+	// Owner is the identity against whose share a new prefix counts. It is empty without access
+	// control, and needs [table.Level5].
+	Owner string
 }
 
 // Fields implements [table.Record].
 func (s *Serve) Fields(f *table.Fields) {
 	f.Agent(&s.Prefix)
 	f.String(&s.WakeLabel)
+	if f.More(s.Owner != "") {
+		f.String(&s.Owner)
+		f.Check(s.Owner != "")
+	}
+}
+
+// FieldLevel returns the feature level that the command's fields need.
+func (s *Serve) FieldLevel() uint32 {
+	if s.Owner != "" {
+		return table.Level5
+	}
+	return 0
 }
 
 // Traits implements fsm.Treated.
@@ -127,11 +154,70 @@ func (s *Serve) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.Refuse(hawser.Errorf(hawser.CodeRefused, "serve", s.Prefix.String(),
 			"the limit of %d served prefixes per namespace or %d per cluster is reached; serve a shorter prefix, or remove unused prefixes", maxServedPerNamespace, maxServed))
 	default:
-		row.prefixes = slices.Insert(row.prefixes, i, served{s.Prefix.Name, s.WakeLabel})
+		if refusal, err := s.takeShare(Index{Tx: tx}, row); err != nil || refusal != nil {
+			return tx.RefuseOr(refusal, err)
+		}
+		row.prefixes = slices.Insert(row.prefixes, i, served{s.Prefix.Name, s.WakeLabel, s.Owner})
 		tx.State.Served++
 	}
 	row.Changed = true
-	return tx.Result(), Index{tx}.StartBackfill(s.Prefix)
+	return tx.Result(), Index{Tx: tx}.StartBackfill(s.Prefix)
+}
+
+// takeShare counts a new prefix of a namespace against its owner's share, unless the share is used
+// up.
+func (s *Serve) takeShare(x Index, row *servedRow) (refusal, err error) {
+	if s.Owner == "" {
+		return nil, nil
+	}
+	var inCluster serverRecord
+	key := keyOf(familyServer, s.Owner)
+	if _, err := x.load(key, &inCluster); err != nil {
+		return nil, err
+	}
+	inNamespace := 0
+	for _, other := range row.prefixes {
+		if other.owner == s.Owner {
+			inNamespace++
+		}
+	}
+	if inNamespace >= servedShare*(maxServedPerNamespace-len(row.prefixes)) || inCluster.prefixes >= servedShare*(maxServed-x.State.Served) {
+		return hawser.Errorf(hawser.CodeRefused, "serve", s.Prefix.String(),
+			`%s has used up its share of served prefixes, with %d in the namespace and %d in the cluster; serve a shorter prefix, or ask an operator to remove unused prefixes with "hawser queue remove"`,
+			s.Owner, inNamespace, inCluster.prefixes), nil
+	}
+	inCluster.prefixes++
+	x.Put(key, table.Encode(nil, &inCluster))
+	return nil, nil
+}
+
+// returnShare removes a prefix from the count of its owner.
+func (x Index) returnShare(owner string) error {
+	if owner == "" {
+		return nil
+	}
+	var rec serverRecord
+	key := keyOf(familyServer, owner)
+	switch _, err := x.load(key, &rec); {
+	case err != nil:
+		return err
+	case rec.prefixes == 0:
+		return damaged(key)
+	case rec.prefixes == 1:
+		x.Drop(key)
+	default:
+		x.Put(key, table.Encode(nil, &serverRecord{rec.prefixes - 1}))
+	}
+	return nil
+}
+
+// serverRecord counts the served prefixes of one identity in all namespaces.
+type serverRecord struct{ prefixes uint64 }
+
+// Fields implements [table.Record].
+func (r *serverRecord) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&r.prefixes)
 }
 
 // Unserve unregisters a prefix that [Serve] registered. It starts reindexing the prefix's agents,
@@ -159,9 +245,12 @@ func (u *Unserve) Apply(tx *table.Tx) (table.Result, error) {
 	if !ok {
 		return tx.Refuse(table.NotFound("unserve", u.Prefix, "the prefix is not served"))
 	}
+	if err := (Index{Tx: tx}).returnShare(row.prefixes[i].owner); err != nil {
+		return table.Result{}, err
+	}
 	row.prefixes, row.Changed = slices.Delete(row.prefixes, i, i+1), true
 	tx.State.Served--
-	return tx.Result(), Index{tx}.StartBackfill(u.Prefix)
+	return tx.Result(), Index{Tx: tx}.StartBackfill(u.Prefix)
 }
 
 func isPrefix(id hawser.AgentID) bool {

@@ -20,6 +20,7 @@ const (
 	familyLane     = 'l'
 	familyCounters = 'm'
 	familyQueue    = 'q'
+	familyServer   = 's'
 	familyTimeline = 't'
 	familyUnused   = 'x'
 	familyTimer    = 'z'

@@ -24,7 +24,8 @@ func QueueListCommand(env *cmdutil.Env) *cli.Command {
 TOPIC). DUE agents wait for a worker, and LIMITED agents wait for a concurrency limit or a rate
 limit. SLEEPING agents have a wake time in the future. Agents that only wait for a message are
 not counted. IDLE WORKERS are waiting for work; if a queue has due agents and nothing is
-RUNNING, start a worker.
+RUNNING, start a worker. After a full restore, agents are LIMITED for 30 s under a concurrency
+limit, and for one interval under a rate limit.
 
 Examples:
    hawser queue list
