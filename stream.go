@@ -78,8 +78,8 @@ const (
 	StreamReset
 	// StreamCommit means that the step is complete.
 	StreamCommit
-	// StreamExpired means that the stream's older events have expired. Only a reader that starts
-	// without a position receives it.
+	// StreamExpired means that the stream's older events have expired, or were lost because the agent
+	// was restored or undeleted. Only a reader that starts without a position receives it.
 	StreamExpired
 	// StreamEnd is a reader's last event.
 	StreamEnd

@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/snapshot"
@@ -92,7 +93,7 @@ func (m importer) importItem(item snapshot.Item, w *history.Work) (refusal, err 
 		refusal, err = m.Inboxes.ImportSession(item)
 	case *snapshot.Journal:
 		if w.Journal, refusal, err = m.Journals.ImportJournal(item, w.Journal); refusal == nil && err == nil && !item.Owner.IsZero() {
-			refusal, err = m.retainAgent(item.Owner)
+			refusal, err = m.retainOwner(item.Owner)
 		}
 	case *snapshot.Effect:
 		refusal, err = m.Journals.ImportEffect(item)
@@ -132,6 +133,19 @@ func newestRevision(item snapshot.Item) uint64 {
 		return newest
 	}
 	return 0
+}
+
+// retainOwner is like retainAgent for the owner of an effect journal. Even an agent that was never
+// saved does not repeat its recorded effects, so the output that they streamed is lost.
+func (m importer) retainOwner(id hawser.AgentID) (refusal, err error) {
+	if refusal, err := m.retainAgent(id); refusal != nil || err != nil {
+		return refusal, err
+	}
+	a, err := m.Agent(id)
+	if err != nil {
+		return nil, err
+	}
+	return nil, stream.MarkLost(m.Tx, a)
 }
 
 // retainAgent handles an imported agent that was claimed but never saved. It marks the agent as

@@ -74,6 +74,8 @@ func (h *Hub) OnApplied(applied []fsm.Applied) {
 				h.appendedLocked(c, &applied[i].Results[j])
 			case *history.Delete: // the purge of an agent without a version has no event
 				h.wakeLocked(c.Agent)
+			case *history.ImportEnd: // a restore has no events either
+				h.wakeAllLocked()
 			}
 			for k := range applied[i].Results[j].Events { // a save or a claim may end an agent's current turn or its output stream
 				h.wakeLocked(applied[i].Results[j].Events[k].Name)
@@ -120,6 +122,10 @@ func (h *Hub) appendedLocked(c *stream.Append, result *fsm.Result) {
 func (h *Hub) WakeAll() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.wakeAllLocked()
+}
+
+func (h *Hub) wakeAllLocked() {
 	for id := range h.readers {
 		h.wakeLocked(id)
 	}

@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/storage/engine"
 	"github.com/hawserdb/hawser/snapshot"
@@ -96,6 +97,7 @@ func ofAgent(id hawser.AgentID) string {
 // segments. For each such segment, it remembers only that the segment's number is in use.
 func (r *DryRunImporter) forget(rec *importRecord) {
 	r.c.ForgetAgents(rec.agent)
+	stream.DiscardLoaded(r.c.Tx)
 	if rec.content.Parts == 0 {
 		uploads.In(r.c.Tx).Clear()
 	}

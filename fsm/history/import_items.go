@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
@@ -175,7 +176,10 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 		m.c.State.Agents++
 	}
 	m.rec.agent, m.rec.remaining, m.rec.seen, m.rec.inVersions, m.rec.segment = item.ID, item.Versions, item.Floor, false, 0
-	return nil, nil
+	if item.Live == 0 {
+		return nil, nil
+	}
+	return nil, stream.MarkLost(m.c.Tx, a)
 }
 
 // checkTimes rejects timestamps that are too far in the future. The machine's clock never goes

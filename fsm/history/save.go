@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
@@ -359,6 +360,9 @@ func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	}
 }
 
+// labelArchive is the label of a save that restores one agent from an archive.
+const labelArchive = "hawser.archive"
+
 // AddVersion makes rec the head of agent a, and fills in the fields that depend on its position in
 // the chain. rec must already hold a reference to its content. If forced is true, AddVersion ends
 // any existing claim.
@@ -385,6 +389,11 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	}
 	if err := c.Account(a); err != nil { // update the namespace's usage now, for the next command's quota check
 		return table.Result{}, err
+	}
+	if rec.Kind == hawser.RequestSave && rec.Labels[labelArchive] != "" {
+		if err := stream.MarkLost(c.Tx, a); err != nil {
+			return table.Result{}, err
+		}
 	}
 	e := hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: rec.Number, Size: int64(rec.Size), Instance: rec.Instance, Txn: rec.Txn}
 	if rec.Epoch != 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -121,6 +122,9 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	if isBack {
 		c.State.Agents++
 		c.Emit(hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: a.Live, Reason: reasonUndeleted})
+		if err := stream.MarkLost(tx, a); err != nil {
+			return table.Result{}, err
+		}
 	}
 	return c.undeleteResult(a)
 }

@@ -27,6 +27,9 @@
 // The leader lists the streams with old events ([Due]) and proposes [Expire]. The record of a stream
 // outlives its events, so that readers learn of the expiry. [Erase] removes it with the agent.
 //
+// Neither archives nor the trash contain streams. [MarkLost] therefore gives a restored or undeleted
+// agent a stream whose beginning has expired.
+//
 // # Keys
 //
 // All keys begin with [table.PrefixStream]. "stream" is "ns 0 name 0 begun".

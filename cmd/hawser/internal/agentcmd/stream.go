@@ -99,7 +99,7 @@ func (p *streamPrinter) print(e hawser.StreamEvent) error {
 	case e.Type == hawser.StreamReset:
 		cmdutil.Notef(p.env.Stderr, "[the text of %s is withdrawn]\n", cmdutil.Escape(e.Step))
 	case e.Type == hawser.StreamExpired:
-		cmdutil.Notef(p.env.Stderr, "[older events have expired]\n")
+		cmdutil.Notef(p.env.Stderr, "[older events have expired, or were not restored]\n")
 	case e.Type == hawser.StreamEnd:
 		cmdutil.Notef(p.env.Stderr, "[%s]\n", cmdutil.Escape(e.Reason))
 	}
