@@ -178,7 +178,7 @@ func (n *Node) unsavedSince(since snapshot.Position) (u backup.Unsaved, err erro
 }
 
 // writeIncrement implements the field WriteIncrement of [backup.Config].
-func (n *Node) writeIncrement(ctx context.Context, since snapshot.Position, at time.Time, create backup.CreateIncrement) (err error) {
+func (n *Node) writeIncrement(ctx context.Context, since snapshot.Position, at time.Time, withAccess bool, create backup.CreateIncrement) (err error) {
 	view, err := n.linearizableView(ctx)
 	if err != nil {
 		return err
@@ -187,6 +187,11 @@ func (n *Node) writeIncrement(ctx context.Context, since snapshot.Position, at t
 	changes, err := view.Changes(ctx, since, flowcontrol.NewThrottle(n.cfg.Resources.BackupRate, &n.machine.Disk().Pacer).Wait)
 	if err != nil || changes == nil {
 		return err
+	}
+	if withAccess {
+		if err := changes.AddAccess(); err != nil {
+			return err
+		}
 	}
 	return create(changes.Header(at), func(out io.Writer) error { return changes.Write(ctx, out, at) })
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,9 +21,11 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // newKey writes a new key to the file at path, and returns the key.
@@ -173,6 +176,54 @@ func TestBackup_Rotation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Claim: a chain has the cluster's tokens even if its archive has none, as when an operator has written it
+// with release 0.3.0.
+func TestBackup_ArchiveWithoutTokens(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		b := startBackedUp(t, 1, cluster.Backup{Every: time.Hour, IncrementalEvery: time.Second})
+		b.start()
+		if _, _, err := b.Client().Access().CreateToken(t.Context(), "root", time.Hour); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Second)
+		name := backupstore.Name(b.list().Archives[0].Cluster, time.Now())
+		if err := backupstore.Write(t.Context(), b.place, name, nil, func(out io.Writer) error {
+			_, err := backupclient.Save(t.Context(), withoutTokens{b.Client()}, out, backupclient.SaveOptions{})
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		b.save()
+		chain, err := backupstore.OpenChain(t.Context(), b.place, b.await("an increment"), nil, increment.Selection{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer chain.Close()
+		if chain.Files[0].Name != name || chain.Summary().Tokens != 1 {
+			t.Errorf("%v restore %d tokens", chain.Files, chain.Summary().Tokens)
+		}
+	})
+}
+
+// withoutTokens drops the tokens from an export without a trace.
+type withoutTokens struct{ *client.Client }
+
+func (c withoutTokens) ExportAll(
+	ctx context.Context, namespace, prefix string, start func(client.ExportStart) error, items func([][]byte) error, opts ...client.ReadOption,
+) error {
+	return c.Client.ExportAll(ctx, namespace, prefix, func(s client.ExportStart) error {
+		s.Access = false
+		return start(s)
+	}, func(all [][]byte) error {
+		return items(slices.DeleteFunc(all, func(encoded []byte) bool {
+			item, _ := snapshot.ParseItem(encoded)
+			_, isToken := item.(*snapshot.Token)
+			return isToken
+		}))
+	}, opts...)
 }
 
 // unreadable is a directory whose files cannot be opened.

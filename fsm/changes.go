@@ -86,6 +86,16 @@ func (v *View) Changes(ctx context.Context, since snapshot.Position, pause func(
 // HasAccess reports whether the tokens or rules have changed.
 func (c *Changes) HasAccess() bool { return len(c.keys[table.AccessKey()[0]]) > 0 }
 
+// AddAccess makes the increment contain the tokens and rules, if there are any, even if they have not
+// changed.
+func (c *Changes) AddAccess() error {
+	access, err := c.v.ExportAccess()
+	if key := table.AccessKey(); !access.IsZero() {
+		c.keys[key[0]] = []string{string(key)}
+	}
+	return err
+}
+
 // Header returns the header for an increment with these changes. The argument at is the increment's
 // creation time.
 func (c *Changes) Header(at time.Time) increment.Header {

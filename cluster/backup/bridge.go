@@ -53,7 +53,7 @@ func (s *Schedule) extendBridge(ctx context.Context, at time.Time) error {
 	if err != nil {
 		return err
 	}
-	end, err := s.writeAfter(ctx, b.end, at, secrets)
+	end, err := s.writeAfter(ctx, b.end, at, false, secrets)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && s.bridge == b {

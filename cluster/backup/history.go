@@ -30,13 +30,10 @@ func (s *Schedule) checkHistory(ctx context.Context, l listing) error {
 		}
 	}
 	text := ""
-	next, isReplaced := lines.Successor(cluster)
-	if fork := lines.Fork(cluster); fork != nil {
-		text = fmt.Sprintf("%s: %v", s.cfg.To, fork)
-	} else if isReplaced {
-		text = fmt.Sprintf("%s: cluster %s was restored from this cluster and writes backups there too, so a restore would choose its backups", s.cfg.To, next.Cluster)
+	if conflict := lines.Conflict(cluster); conflict != nil {
+		text = fmt.Sprintf("%s: %v", s.cfg.To, conflict)
 	}
-	if isReplaced && next.First.Name != s.answered { // answer each file once, because a wrong clock may date it after every answer
+	if next, ok := lines.Successor(cluster); ok && next.First.Name != s.answered { // answer each file once, because a wrong clock may date it after every answer
 		s.answered = next.First.Name
 		s.requestArchive(l.newest(), "another cluster claims to replace this cluster")
 	}

@@ -178,7 +178,9 @@ func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at t
 	if tip.Length >= backupstore.MaxChain {
 		return fmt.Errorf("%d increments follow %s, which is the limit; the next full archive starts a new chain", tip.Length, tip.Base.Name)
 	}
-	end, err := s.writeAfter(ctx, tip.Position, at, tip.Secrets(secrets))
+	// An archive without tokens may come from a command of an earlier release whose caller was not an
+	// administrator. Its increments then supply the tokens.
+	end, err := s.writeAfter(ctx, tip.Position, at, !tip.Header().Access, tip.Secrets(secrets))
 	if err != nil {
 		return err
 	}
@@ -196,9 +198,11 @@ func (s *Schedule) writeIncrement(ctx context.Context, tip backupstore.Tip, at t
 // writeAfter writes and verifies an increment with the changes after the change log position since,
 // if there are any. It returns the position at which the changes end, or zero if the node does not
 // know those changes.
-func (s *Schedule) writeAfter(ctx context.Context, since snapshot.Position, at time.Time, secrets encryption.Secrets) (end snapshot.Position, err error) {
+func (s *Schedule) writeAfter(
+	ctx context.Context, since snapshot.Position, at time.Time, withAccess bool, secrets encryption.Secrets,
+) (end snapshot.Position, err error) {
 	var made backupstore.File
-	err = s.cfg.WriteIncrement(ctx, since, at, func(h increment.Header, fill func(io.Writer) error) error {
+	err = s.cfg.WriteIncrement(ctx, since, at, withAccess, func(h increment.Header, fill func(io.Writer) error) error {
 		if end = h.To; h.To == h.From {
 			return nil
 		}

@@ -43,8 +43,9 @@ type Config struct {
 	Unsaved func(since snapshot.Position) (Unsaved, error)
 	// WriteIncrement prepares an increment with every write that was acknowledged after position since,
 	// dated at. It calls create with the header and a function that writes the file. It does not
-	// call create if the position is unknown.
-	WriteIncrement func(ctx context.Context, since snapshot.Position, at time.Time, create CreateIncrement) error
+	// call create if the position is unknown. If withAccess is set, the increment also contains
+	// unchanged tokens and rules.
+	WriteIncrement func(ctx context.Context, since snapshot.Position, at time.Time, withAccess bool, create CreateIncrement) error
 	// Cluster returns the part of the archive names that identifies the cluster.
 	Cluster func() string
 	// Continues returns the ID of the cluster that this cluster has replaced, or zero.

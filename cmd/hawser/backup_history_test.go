@@ -89,6 +89,9 @@ func TestRestore_ForkedHistory(t *testing.T) {
 		c.run(append(args, "--from-cluster", strings.ToUpper(f.Cluster))...)
 	}
 	c.fails([]string{"backup", "drill"}, "the history has forked")
+	if got := command(t, c.env, "doctor", "--backups", c.dir); !strings.Contains(got.stdout, "backup-forked") {
+		t.Errorf("the doctor: %+v", got)
+	}
 	c.fails([]string{"snapshot", "verify", c.dir, "--from-cluster", ""}, "hex digits")
 	if got := c.run("snapshot", "extract", c.dir, "crew/a", "-f", "-", "--from-cluster", f.Cluster); got != "friday" {
 		t.Errorf("production has %q", got)

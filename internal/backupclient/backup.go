@@ -104,10 +104,8 @@ func (b *backup) noteFork(ctx context.Context) error {
 	if errors.Is(err, fs.ErrNotExist) { // a purge has renamed a file; the nodes and every reader check again
 		return nil
 	}
-	if next, ok := lines.Successor(b.cluster); ok {
-		b.notef("cluster %s was restored from this cluster and also writes to %s, so the history has forked; a restore must name one of them", next.Cluster, b.place)
-	} else if fork := lines.Fork(b.cluster); fork != nil {
-		b.notef("%s: %v; a restore must name one of them", b.place, fork)
+	if conflict := lines.Conflict(b.cluster); conflict != nil {
+		b.notef("%s: %v; a restore must name one of the clusters", b.place, conflict)
 	}
 	return err
 }

@@ -65,6 +65,18 @@ func (ls Lines) Fork(cluster string) *ForkError {
 	return nil
 }
 
+// Conflict returns an error if a restore would not choose the backups of a running cluster, because
+// its history has forked or because another cluster has replaced it. Otherwise it returns nil.
+func (ls Lines) Conflict(cluster string) error {
+	if fork := ls.Fork(cluster); fork != nil {
+		return fork
+	}
+	if next, ok := ls.Successor(cluster); ok {
+		return fmt.Errorf("the history has forked, because cluster %s was restored from cluster %s and also writes backups", next.Cluster, cluster)
+	}
+	return nil
+}
+
 func (ls Lines) find(cluster string) (Line, bool) {
 	i := slices.IndexFunc(ls, func(l Line) bool { return l.Cluster == cluster })
 	if i < 0 {

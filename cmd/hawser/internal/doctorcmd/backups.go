@@ -57,6 +57,7 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 		}
 		return
 	}
+	defer e.checkHistory(ctx, dir, secrets)
 	if strings.HasPrefix(dir, s3.Scheme) {
 		e.checkBucket(ctx, dir, now)
 		return
@@ -85,6 +86,28 @@ func (e *report) checkBackups(ctx context.Context, dir string, secrets encryptio
 		return
 	}
 	e.checkBackupAge(dir, newest, now)
+}
+
+// checkHistory adds a finding if the history of the cluster's backups has forked, unless a node reports
+// that. It ignores a location that cannot be listed, which checkBackups reports.
+func (e *report) checkHistory(ctx context.Context, address string, secrets encryption.Secrets) {
+	const name = "backup-forked"
+	ctx, cancel := context.WithTimeout(ctx, backupclient.DefaultStall)
+	defer cancel()
+	place, err := cmdutil.OpenBackupStore(address)
+	if err != nil || place == nil || slices.ContainsFunc(e.Findings, func(f Finding) bool { return f.Name == name }) {
+		return
+	}
+	l, err := backupstore.ListAll(ctx, place, "", time.Time{})
+	if err != nil {
+		return
+	}
+	lines, err := backupstore.ReadLines(ctx, place, l, secrets)
+	if err != nil {
+		e.skip(severityWarning, "the history of the backups: "+err.Error())
+	} else if conflict := lines.Conflict(e.ClusterID[:min(8, len(e.ClusterID))]); conflict != nil {
+		e.add(name, "", fmt.Sprintf("%s: %v", place, conflict))
+	}
 }
 
 // checkBucket checks the archives in a bucket by their names, which contain the time and the
