@@ -176,6 +176,25 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
     assert asked == [["a", "b", "c"], ["b", "c"]]
 
 
+def test_a_response_that_ends_early_omits_no_state() -> None:
+    """A proxy can end an interrupted response normally. The missing states are requested again, or the call fails."""
+    head = {"version": 1, "size": 2, "sha256": hashlib.sha256(b"12").hexdigest()}
+    parts = {agent: json.dumps({"agent": agent, **head}).encode() + b"\n12" for agent in "abc"}
+
+    def load(length: int) -> list[str]:
+        def call(*_: object, body: bytes, **__: object) -> SimpleNamespace:
+            asked = [of["agent"] for of in json.loads(body)["get"]]
+            return SimpleNamespace(body=b"".join(parts[agent] for agent in asked)[: length if asked[0] == "a" else None])
+
+        return [agent for agent, _, _ in load_all(cast("Hawser", SimpleNamespace(call=call)), [(agent, 1) for agent in parts])]
+
+    for length in range(len(parts["a"])):
+        with pytest.raises(Unavailable, match="ended before"):
+            load(length)
+    for length in range(len(parts["a"]), 3 * len(parts["a"])):
+        assert load(length) == ["a", "b", "c"]
+
+
 def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
     """A batch load equals single reads, even after intermediate versions were removed. A bad delta causes a full read."""
     states, log = {}, b"".join(b"%d " % (i * i) for i in range(2000))

@@ -64,13 +64,9 @@ export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown
   const { body } = await db.call("POST", "states", { body: JSON.stringify({ get, deltas: true }) });
   const states: unknown[] = [];
   let state: Bytes = new Uint8Array();
-  for (let at = 0; at < body.length; ) {
-    const begin = body.indexOf(10, at) + 1;
-    const { problem, delta, ...found } = JSON.parse(new TextDecoder().decode(body.subarray(at, begin))) as Version & {
-      problem?: Problem;
-      delta?: number;
-    };
-    at = problem ? begin : begin + (delta ?? found.size);
+  for (let at = 0; states.length < wanted.length; ) {
+    const { problem, delta, begin, end, ...found } = partAt(body, at);
+    at = end;
     if (!problem) {
       const sent = body.subarray(begin, at);
       state = delta ? apply(state, sent) : sent;
@@ -92,6 +88,22 @@ export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown
     }
   }
   return states;
+}
+
+/** The header of one part of a response, and the offsets of the part's bytes. */
+type Part = Version & { problem?: Problem; delta?: number; begin: number; end: number };
+
+/**
+ * Returns the part at offset `at`. A proxy can end an interrupted response normally, so an
+ * incomplete part is returned as a problem.
+ */
+function partAt(body: Bytes, at: number): Part {
+  const begin = body.indexOf(10, at) + 1;
+  const head = (begin > 0 ? JSON.parse(new TextDecoder().decode(body.subarray(at, begin))) : {}) as Part;
+  const end = head.problem ? begin : begin + (head.delta ?? head.size);
+  if (begin > 0 && end <= body.length) return { ...head, begin, end };
+  const problem: Problem = { code: "unavailable", retry: "backoff", detail: "the response ended before all states" };
+  return { ...head, problem, begin, end: body.length };
 }
 
 /** The states of agents, which are saved together at the end of `Hawser.transaction`. */

@@ -90,6 +90,27 @@ test("a history is loaded by differences", async () => {
   assert.deepEqual(await client.loadAll(every.toReversed()), states.toReversed());
 });
 
+test("a response that ends early omits no state", async () => {
+  const agent = hawser.agent("cut");
+  for (const state of [11, 22, 33]) await agent.save(state);
+  const client = new Hawser({ url: hawser.url });
+  const call = client.call.bind(client);
+  const load = (length: (first: number) => number, versions = [1, 2, 3]) => {
+    client.call = async (...request) => {
+      client.call = call;
+      const answer = await call(...request);
+      answer.body = answer.body.slice(0, length(answer.body.indexOf(10) + 3)); // the first state has two bytes
+      return answer;
+    };
+    return client.loadAll(versions.map((version) => ({ agent: "cut", version })));
+  };
+  for (const length of [() => 0, () => 5, (first: number) => first - 1])
+    await assert.rejects(load(length), { code: "unavailable" });
+  for (const more of [0, 5]) assert.deepEqual(await load((first) => first + more), [11, 22, 33]);
+  const newest = load((first) => first, [1, 0]);
+  await assert.rejects(newest, { code: "unavailable" });
+});
+
 test("states are asked for again when a node stops between them", async () => {
   const client = new Hawser({ url: hawser.url });
   const call = client.call.bind(client);

@@ -91,7 +91,7 @@ def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> 
 def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
     response = db.call("POST", "states", body=body, wait=wait).body
-    for done, (head, state, digest) in enumerate(_hashed(_parts(response))):
+    for done, (head, state, digest) in enumerate(_hashed(_parts(response, len(wanted)))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
@@ -108,17 +108,23 @@ def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> It
             raise Corrupt(f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum")
 
 
-def _parts(body: bytes) -> Iterator[tuple[Any, bytes]]:
-    """Yield each header in a response with its state. A header with a problem has an empty state."""
+def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
+    """Yield the ``count`` headers in a response with their states. A header with a problem has an empty state.
+
+    A proxy can end an interrupted response normally, so the first missing part is yielded as a problem.
+    """
     at, state = 0, b""
-    while at < len(body):
-        begin = body.index(b"\n", at) + 1
-        head = json.loads(body[at:begin])
+    for _ in range(count):
+        begin = body.find(b"\n", at) + 1
+        head: Any = json.loads(body[at:begin]) if begin else {"size": 0}
         if "problem" in head:
             at = begin
             yield head, b""
             continue
         at = begin + (head.get("delta") or head["size"])
+        if not begin or at > len(body):
+            yield {"problem": {"code": "unavailable", "retry": "backoff", "detail": "the response ended before all states"}}, b""
+            return
         state = _delta.apply(state, body[begin:at]) if "delta" in head else body[begin:at]
         yield head, state
 
