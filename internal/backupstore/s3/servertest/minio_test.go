@@ -18,11 +18,18 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-var minio = flag.String("minio", "", "the program of a MinIO server, for TestBucket_MinIO")
+var minio = flag.String("minio", "", "the program of a MinIO server, for the tests whose names end in MinIO")
 
 // A real MinIO accepts the signatures and checksums for a bucket with Object Lock, and lists
 // leftover uploads.
 func TestBucket_MinIO(t *testing.T) {
+	endpoint := serveMinIO(t)
+	checkLeftover(t, open(t, "backups/hawser", endpoint), open(t, "backups", endpoint), false, false)
+}
+
+// serveMinIO starts MinIO with the bucket "backups", which has Object Lock, and returns its address.
+func serveMinIO(t *testing.T) string {
+	t.Helper()
 	if *minio == "" {
 		t.Skip("needs -minio PROGRAM; conda-forge has it as minio-server")
 	}
@@ -58,5 +65,5 @@ func TestBucket_MinIO(t *testing.T) {
 	}}); err != nil {
 		t.Fatal(err)
 	}
-	checkLeftover(t, open(t, "backups/hawser", endpoint), open(t, "backups", endpoint), false, false)
+	return endpoint
 }
