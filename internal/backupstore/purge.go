@@ -87,7 +87,7 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		return err
 	}
 	if exists {
-		err = errors.Join(write(io.Discard), p.checkEncryption(ctx, place, f, next))
+		err = errors.Join(write(io.Discard), checkEncryption(ctx, place, f, next))
 	} else {
 		err = Write(ctx, place, next.Name, p.Secrets, write)
 	}
@@ -129,22 +129,16 @@ func unfitCopy(next File, format string, args ...any) error {
 }
 
 // checkEncryption returns an error if f is encrypted and its copy next is not.
-func (p Purge) checkEncryption(ctx context.Context, place Place, f, next File) error {
-	var keys [2]string
-	for i, name := range []string{f.Name, next.Name} {
-		in, err := place.Open(ctx, name)
-		if err != nil {
-			return err
-		}
-		_, _, keys[i], err = encryption.OpenArchive(in, in.Size(), p.Secrets)
-		if err := errors.Join(err, in.Close()); err != nil {
-			return err
-		}
+func checkEncryption(ctx context.Context, place Place, f, next File) error {
+	was, err := KeyOf(ctx, place, f)
+	if err != nil || was == "" {
+		return err
 	}
-	if keys[0] != "" && keys[1] == "" {
-		return unfitCopy(next, "is not encrypted")
+	is, err := KeyOf(ctx, place, next)
+	if err == nil && is == "" {
+		err = unfitCopy(next, "is not encrypted")
 	}
-	return nil
+	return err
 }
 
 // next returns the file that will replace f, with a name that keeps f's position in the order of

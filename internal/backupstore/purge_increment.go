@@ -49,7 +49,7 @@ func (p Purge) inIncrement(ctx context.Context, place Place, f File) (File, erro
 		return f, err
 	}
 	if existed {
-		if err := p.checkEncryption(ctx, place, f, next); err != nil {
+		if err := checkEncryption(ctx, place, f, next); err != nil {
 			return f, inFile(f, err)
 		}
 	}

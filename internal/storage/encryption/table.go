@@ -124,7 +124,7 @@ func (t *table) read(p []byte, off int64, buf []byte) (n int, err error) {
 	buf = buf[:min(blocks*recordSize, blockOffset(t.last())+overhead+t.size-t.last()*blockSize-blockOffset(first))]
 	if got, err := t.in.ReadAt(buf, blockOffset(first)); got < len(buf) {
 		if err == nil || iofault.IsEnd(err) {
-			err = errShort
+			err = ErrDamaged
 		}
 		return 0, err
 	}
