@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/storage/iofault"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -75,7 +76,7 @@ func KeyOf(ctx context.Context, p Place, f File) (_ string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, in.Close()) }()
-	key, err := encryption.ArchiveKey(in)
+	key, err := encryption.ArchiveKey(iofault.Sized{File: in, Size: in.Size()})
 	if err != nil {
 		return "", inFile(f, err)
 	}
