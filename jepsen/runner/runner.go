@@ -75,7 +75,9 @@ type Runner struct {
 func (t *Runner) Dial() (*client.Client, error) { return t.dial(workload.Harness, t.endpoints()) }
 
 func (t *Runner) dial(id int, endpoints []string) (*client.Client, error) {
-	return client.Dial(client.Config{Endpoints: endpoints, Instance: workload.Instance(), Files: t.Site.Files, DialOptions: t.Site.Through(id)})
+	return client.Dial(client.Config{
+		Endpoints: endpoints, Instance: workload.Instance(), Namespace: t.Site.Namespace, Files: t.Site.Files, DialOptions: t.Site.Through(id),
+	})
 }
 
 func (t *Runner) endpoints() (all []string) {

@@ -119,7 +119,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 	if err := explore(ctx, &control, r.run, out); err != nil {
 		return fmt.Errorf("failed without a mutant, so the results for the mutants would be meaningless: %w", err)
 	}
-	printf(out, "\nThe run above had no mutant enabled.\n\n| mutant | found by | seeds | virtual time | CPU time |\n|---|---|---|---|---|")
+	printf(out, "\nThe run above had no mutant enabled.\n\n| mutant | found by | seed | seeds | virtual time | CPU time |\n|---|---|---|---|---|---|")
 	var missed []string
 	for _, m := range o.mutants {
 		r.mutant = m.Name
@@ -137,13 +137,13 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 		if err != nil {
 			return fmt.Errorf("mutant %s: %w", m.Name, err)
 		}
-		by := "**nobody**"
+		by, seed := "**nobody**", ""
 		if found != nil {
-			by = detectedBy(m, *found)
+			by, seed = detectedBy(m, *found), fmt.Sprint(found.plan.Seed)
 		} else {
 			missed = append(missed, m.Name)
 		}
-		printf(out, "| %s | %s | %d | %s | %s |", m.Name, by, t.runs, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond))
+		printf(out, "| %s | %s | %s | %d | %s | %s |", m.Name, by, seed, t.runs, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond))
 	}
 	if len(missed) > 0 {
 		return fmt.Errorf("%w: not found: %s", errFound, strings.Join(missed, ", "))

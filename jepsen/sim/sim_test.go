@@ -37,6 +37,9 @@ func ordered(t *testing.T, flags string) *options {
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
 	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
+// disasters is a fault script that loses the cluster twice, with faults of the backups in between.
+const disasters = "bucket-drop@1s+2s,rotate-key@2s+2s,lose-cluster@6s+1s,rehearsal@8s+5s,backup-now@9s+2s,bucket-cut@12s+2s,lose-cluster@15s+1s"
+
 // Claim: the cluster keeps its guarantees under the fault script in the constant tour. A seed
 // produces the same history wherever the program is stored, and a different Plan.Order produces a
 // different history. A pause stops its target, and the simulator detects real data loss.
@@ -68,6 +71,12 @@ func TestWorlds(t *testing.T) {
 		}
 		if written(t, flags+" -order 1", "history.jsonl") == first {
 			t.Errorf("-order changes nothing in %s", flags)
+		}
+	})
+	t.Run("one seed, one history, also through two restores", func(t *testing.T) {
+		flags := fmt.Sprintf("-seed %d -duration 20s -workloads bank,cuts -faults %s", testutil.Seed(t), disasters)
+		if first := written(t, flags, "history-3.jsonl"); first == "" || written(t, flags, "history-3.jsonl") != first {
+			t.Errorf("two runs of %s have two histories", flags)
 		}
 	})
 	t.Run("a paused leader is silent and is followed", func(t *testing.T) {

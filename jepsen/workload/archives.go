@@ -35,9 +35,6 @@ type Archives struct {
 	agents []string
 	values map[hawser.Hash]string
 	made   map[string]map[string]check.Chain
-	// chains has one operation for each incremental backup whose contents [Archives.AddChain] has
-	// added to the map made.
-	chains []history.Op
 }
 
 const (
@@ -202,17 +199,6 @@ func (a *Archives) read(ctx context.Context, f *os.File, name, namespace string,
 	return rebuild(archive, namespace, a.Name(), rng)
 }
 
-// AddChain verifies the state that an incremental backup restores, and records it for [Archives.Check].
-func (a *Archives) AddChain(ctx context.Context, name string, restored *snapshot.Archive) error {
-	if err := a.record(ctx, restored, name, hawser.DefaultNamespace); err != nil {
-		return err
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.chains = append(a.chains, history.Op{Kind: history.Archive, Outcome: history.OK, Value: name, Revision: uint64(restored.Header().Revision)})
-	return nil
-}
-
 // record verifies an archive, and records its contents for this workload's agents.
 func (a *Archives) record(ctx context.Context, archive *snapshot.Archive, name, namespace string) error {
 	report, err := archive.Verify(ctx, nil)
@@ -264,17 +250,8 @@ func (a *Archives) chain(archive *snapshot.Archive, entry snapshot.Entry) (chain
 
 // Check implements Workload.
 func (a *Archives) Check(ops []history.Op, final check.Final) []check.Verdict {
-	verdicts := []check.Verdict{check.Archives(ops, a.made, final), check.Unarchived(ops, final)}
-	if len(a.chains) > 0 {
-		chains := check.Archives(a.chains, a.made, final)
-		chains.Name = ChainsVerdict
-		verdicts = append(verdicts, chains)
-	}
-	return verdicts
+	return []check.Verdict{check.Archives(ops, a.made, final), check.Unarchived(ops, final)}
 }
-
-// ChainsVerdict is the name of the verdict on incremental backups.
-const ChainsVerdict = "backup chains"
 
 const (
 	// maxCopies is the max number of agents created from archives.

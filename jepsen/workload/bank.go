@@ -198,7 +198,9 @@ func (b *Bank) secondClient(ctx context.Context, id int, conn *client.Client) *c
 			endpoints = append(endpoints, m.ClientAddress)
 		}
 	}
-	other, err := client.Dial(client.Config{Endpoints: endpoints, Instance: Instance(), Files: b.site.Files, DialOptions: b.site.Through(id)})
+	other, err := client.Dial(client.Config{
+		Endpoints: endpoints, Instance: Instance(), Namespace: b.site.Namespace, Files: b.site.Files, DialOptions: b.site.Through(id),
+	})
 	if err != nil {
 		return conn
 	}

@@ -31,7 +31,7 @@ func Dial(
 	options := slices.Concat(site.Through(id), renewing.options(), headerOptions(), more)
 	for {
 		conn, err := client.Dial(client.Config{
-			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Files: site.Files, DialOptions: options,
+			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Namespace: site.Namespace, Files: site.Files, DialOptions: options,
 		})
 		if err != nil {
 			return nil, err
@@ -50,7 +50,8 @@ func Dial(
 // return that node's own data.
 func DialNode(site Site, endpoint string) (*client.Client, error) {
 	return client.Dial(client.Config{
-		Endpoints: []string{endpoint}, Instance: Instance(), Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint), yield.OnRetry()},
+		Endpoints: []string{endpoint}, Instance: Instance(), Namespace: site.Namespace, Files: site.Files, MaxCachedBytes: -1,
+		DialOptions: []grpc.DialOption{site.Only(Harness, endpoint), yield.OnRetry()},
 	})
 }
 

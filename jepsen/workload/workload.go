@@ -67,6 +67,8 @@ type Site struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Cluster is the cluster ID.
 	Cluster string `json:"cluster,omitempty"`
+	// Namespace is the namespace of all clients, or "" for the default namespace.
+	Namespace string `json:"namespace,omitempty"`
 	// Connect opens a connection for the client with the given ID. If Connect is nil, clients use
 	// the machine's network.
 	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`

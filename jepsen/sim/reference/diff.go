@@ -45,15 +45,17 @@ func Diff(source, copied *State, allowed Tolerance) (differences []string) {
 			differences = append(differences, fmt.Sprintf("%s is %s instead of %s", k, got, want))
 		}
 	}
-	return slices.Sorted(slices.Values(append(differences, diffFloors(source, copied, omitted)...)))
+	return slices.Sorted(slices.Values(append(differences, diffFloors(source, copied, omitted, allowed.Purged)...)))
 }
 
 // diffFloors compares the floors. A purge raises the floors of its namespace above the numbers of the
-// omitted agent.
-func diffFloors(source, copied *State, omitted map[hawser.AgentID]bool) (differences []string) {
+// omitted agent. They stay raised if a later increment brings the agent back.
+func diffFloors(source, copied *State, omitted, purged map[hawser.AgentID]bool) (differences []string) {
 	floors, inboxFloors, mayRise := maps.Clone(source.floors), maps.Clone(source.inboxFloors), map[string]bool{}
-	for id := range omitted {
+	for id := range purged {
 		mayRise[id.Namespace] = true
+	}
+	for id := range omitted {
 		if a, ok := source.items[key{kind: kindAgent, agent: id}].parse().(*snapshot.Agent); ok {
 			f := floors[id.Namespace]
 			floors[id.Namespace] = snapshot.Floor{Number: max(f.Number, a.Head), Epoch: max(f.Epoch, a.Epoch)}

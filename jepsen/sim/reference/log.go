@@ -24,15 +24,23 @@ import (
 // concurrent use.
 type Log struct {
 	mu      sync.Mutex
-	entries []fsm.Entry
+	entries []entry
 }
 
-// Add records an entry that a node applies. It ignores an entry that another node has applied first.
-func (l *Log) Add(index, term uint64, data []byte) {
+// entry is a committed entry, with the true time at which the first node applied it.
+type entry struct {
+	fsm.Entry
+
+	committed time.Time
+}
+
+// Add records an entry that a node applies at the true time now. It ignores an entry that another node
+// has applied first.
+func (l *Log) Add(index, term uint64, data []byte, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.entries); n == 0 || index > l.entries[n-1].Index {
-		l.entries = append(l.entries, fsm.Entry{Index: index, Term: term, Kind: fsm.EntryCommand, Data: bytes.Clone(data)})
+		l.entries = append(l.entries, entry{fsm.Entry{Index: index, Term: term, Kind: fsm.EntryCommand, Data: bytes.Clone(data)}, now})
 	}
 }
 
@@ -56,15 +64,21 @@ func Imported() Moment {
 	}
 }
 
-// At returns the moment at a cluster time. If several entries have exactly that time, the revision and
-// the position in h select one of them.
+// maxAhead is the max time by which a cluster's clock is ahead of the true time.
+const maxAhead = 250 * time.Millisecond
+
+// At returns the moment at a cluster time. It follows every entry that was committed by then, and
+// precedes every entry with a later time stamp. If entries were in flight at that time, the revision and
+// the position in h select a moment among them.
 func At(t time.Time, h snapshot.Header) Moment {
 	return func(r *replay) (_ bool, err error) {
-		if r.machine.Info().Importing || r.next.Before(t) {
+		switch {
+		case r.machine.Info().Importing:
 			return false, nil
-		}
-		if r.next.After(t) {
+		case r.next.After(t):
 			return true, nil
+		case r.nextCommitted.Add(maxAhead).Before(t):
+			return false, nil
 		}
 		view, err := r.machine.View()
 		if err != nil {
@@ -78,9 +92,9 @@ func At(t time.Time, h snapshot.Header) Moment {
 // replay is a state machine that has applied the first entries of a log.
 type replay struct {
 	machine *fsm.Machine
-	// applied counts those entries, and next is the cluster time of the following entry.
 	applied int
-	next    time.Time
+	// next is the cluster time of the following entry, and nextCommitted is the true time of its commit.
+	next, nextCommitted time.Time
 }
 
 // States replays the log once, and returns the cluster's data at each of the moments.
@@ -95,7 +109,7 @@ func (l *Log) States(ctx context.Context, moments []Moment) (_ []*State, err err
 	defer func() { err = errors.Join(err, machine.Discard()) }()
 	states, left := make([]*State, len(moments)), len(moments)
 	for r := (&replay{machine: machine}); ; r.applied++ {
-		if r.next, err = r.timeOfNext(entries); err != nil {
+		if err := r.peek(entries); err != nil {
 			return nil, err
 		}
 		found, err := r.collect(ctx, moments, states)
@@ -105,25 +119,24 @@ func (l *Log) States(ctx context.Context, moments []Moment) (_ []*State, err err
 		if r.applied == len(entries) {
 			return nil, fmt.Errorf("the log ends before %d of the moments", left)
 		}
-		if _, err := machine.Apply(entries[r.applied:][:1]); err != nil {
+		if _, err := machine.Apply([]fsm.Entry{entries[r.applied].Entry}); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// timeOfNext returns the cluster time of the next entry, or a time after all others if there is none.
-func (r *replay) timeOfNext(entries []fsm.Entry) (time.Time, error) {
+// peek sets the times of the next entry. If there is none, its cluster time is after all others.
+func (r *replay) peek(entries []entry) error {
 	if r.applied == len(entries) {
-		return time.Unix(1<<40, 0), nil
+		r.next = time.Unix(1<<40, 0)
+		return nil
 	}
 	batch, err := fsm.DecodeBatch(entries[r.applied].Data)
 	if err != nil {
-		return time.Time{}, err
+		return err
 	}
-	if now := r.machine.Info().Time; now.After(time.Unix(0, batch.Time)) {
-		return now, nil
-	}
-	return time.Unix(0, batch.Time), nil
+	r.next, r.nextCommitted = time.Unix(0, max(batch.Time, r.machine.Info().Time.UnixNano())), entries[r.applied].committed
+	return nil
 }
 
 // collect fills in the states of the moments that the replay has just reached, and returns their number.

@@ -4,174 +4,173 @@
 package world
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/backupstore"
-	"github.com/hawserdb/hawser/internal/increment"
-	"github.com/hawserdb/hawser/jepsen/workload"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/sim/bucket"
+	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
+	"github.com/hawserdb/hawser/jepsen/sim/reference"
 )
 
 const (
-	// bucketLatency is the duration of a write to the bucket, so that faults hit backups in progress.
-	bucketLatency = 50 * time.Millisecond
-	// checkedChains is the number of incremental backups that a run restores.
-	checkedChains = 6
+	archiveEvery, incrementEvery, keepBackups = 15 * time.Second, 2 * time.Second, 35 * time.Second
+	// catchUpTime is the max time until the backups contain all changes, once the cluster and the bucket
+	// are healthy. An upload that a fault has left behind delays the next backup by 30 s.
+	catchUpTime = 70 * time.Second
+
+	adminTokenFile, operatorTokenFile = "admin-token", "operator-token"
+
+	catchUpVerdict = "backups catch up"
 )
 
-// bucket is the backup location that all nodes share.
-type bucket struct {
-	mu    sync.Mutex
-	files map[string][]byte
+// backups holds the settings of a run's backups, and the state that outlasts a cluster.
+type backups struct {
+	// keys is nil if the backups are not encrypted.
+	keys *keyring
+	// hasAccess is true if the cluster enforces access control.
+	hasAccess bool
+	resident  *resident
+	// source is the ID of the newest cluster that has served clients, and interrupted is the stream that
+	// its loss interrupts.
+	source      string
+	interrupted speech
+
+	mu sync.Mutex // guards all below
+	// logs holds the committed entries of each cluster except the rehearsals, by its short ID.
+	logs        map[string]*reference.Log
+	comparisons []comparison
+	// isForked is set once a rehearsal has written a backup that continues a cluster.
+	isForked bool
 }
 
-// archives returns the workload that checks backups, or nil if the plan lacks it.
-func (w *world) archives() *workload.Archives {
-	for _, load := range w.trial.Workloads {
-		if a, ok := load.(*workload.Archives); ok {
-			return a
-		}
+// setUpBackups chooses the settings of the backups, and returns an empty bucket. It returns nil if the
+// plan needs no backups.
+func (s *simulation) setUpBackups() (_ *bucket.Bucket, err error) {
+	if !hasBackups(s.Seed) && !slices.ContainsFunc(s.Faults, func(f Fault) bool { return kinds[f.Kind].needsBackups }) {
+		return nil, nil
 	}
-	return nil
-}
-
-// backupOf returns the backup schedule of process p. The nodes write backups only if the plan has the
-// workload that checks them.
-func (w *world) backupOf(p *process) cluster.Backup {
-	if !slices.Contains(w.Workloads, new(workload.Archives).Name()) {
-		return cluster.Backup{}
+	rng := rand.New(rand.NewPCG(s.Seed, 3))
+	s.backups = &backups{hasAccess: rng.IntN(4) == 0 || s.has(backupNow), logs: map[string]*reference.Log{}}
+	if rng.IntN(3) == 0 || s.has(backupNow, rotateKey, ownKeys) {
+		s.backups.keys, err = newKeyring()
 	}
-	return cluster.Backup{To: bucketClient{&w.bucket, p.killed}, Every: 10 * time.Second, Keep: 30 * time.Second, IncrementalEvery: time.Second}
+	stored := bucket.New(bucket.Config{
+		Seed: rng.Uint64(), PageSize: pick(rng, 20, 1000, 1000), Now: goruntime.Now, OnChange: func(c bucket.Change) { s.current.Load().checkChange(c) },
+	})
+	return stored, errors.Join(err, os.WriteFile(adminTokenFile, []byte(auth.NewToken()), 0o600))
 }
 
-// checkChains restores the newest incremental backup and some random ones. Each restore must
-// succeed, unless all full backups before it have expired. The archives workload then compares the
-// restored states with the cluster's.
-func (w *world) checkChains(ctx context.Context) error {
-	w.bucket.mu.Lock()
-	place := bucketClient{bucket: &bucket{files: maps.Clone(w.bucket.files)}}
-	w.bucket.mu.Unlock()
-	l, err := backupstore.ListAll(ctx, place, "", time.Time{})
+// credentials returns an administrator's credentials, which are empty without access control. b may be
+// nil.
+func (b *backups) credentials() client.Files {
+	if b == nil || !b.hasAccess {
+		return client.Files{}
+	}
+	return client.Files{Token: adminTokenFile}
+}
+
+// scheduleOf returns the backup settings of a node, without the location.
+func (b *backups) scheduleOf(node string) cluster.Backup {
+	return cluster.Backup{Every: archiveEvery, Keep: keepBackups, IncrementalEvery: incrementEvery, EncryptionKeyFile: b.keys.fileOf(node)}
+}
+
+// place returns Hawser's S3 client for the named process. killed may be nil.
+func (w *world) place(b *bucket.Bucket, process string, killed <-chan struct{}) backupstore.Place {
+	link := &bucket.Link{Bucket: b, Name: process, Killed: killed, OnHang: func(err error) { w.report(stallVerdict, err) }}
+	place, err := s3.NewWithTransport(bucket.Address, bucket.Getenv, link)
+	exitOn(err)
+	return place
+}
+
+// prepareBackups starts or restores the cluster, prepares the resident, and waits for a backup of the
+// result.
+func (w *world) prepareBackups(ctx context.Context, l life) (err error) {
+	b := w.backups
+	if w.number > 0 {
+		err = w.recoverFromLoss(ctx, l.restore)
+	} else if err = w.awaitReady(ctx); err == nil {
+		err = w.prepareResident(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	var offsets []uint64
-	for _, f := range l.Archives {
-		h, err := backupstore.ArchiveHeader(ctx, place, f, nil)
-		if err != nil {
-			return err
-		}
-		if h.Position.Offset > 0 {
-			offsets = append(offsets, h.Position.Offset)
-		}
-	}
-	kept := slices.DeleteFunc(l.Increments, func(f backupstore.File) bool { return len(offsets) > 0 && f.To <= slices.Min(offsets) })
-	older := kept[min(len(kept), 1):]
-	rand.New(rand.NewPCG(w.Seed, 3)).Shuffle(len(older), func(i, j int) { older[i], older[j] = older[j], older[i] })
-	for _, f := range kept[:min(len(kept), checkedChains)] {
-		chain, err := backupstore.OpenChain(ctx, place, f, nil, increment.Selection{})
-		if err == nil {
-			err = errors.Join(w.archives().AddChain(ctx, f.Name, chain.Archive), chain.Close())
+	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime+catchUpTime)
+	defer cancel()
+	if l.isLost {
+		if b.interrupted, err = b.resident.beginSpeech(ctx); err == nil && w.number == 0 {
+			err = b.resident.startJobs(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("restore %s: %w", f.Name, err)
+			return fmt.Errorf("begin the work that the loss interrupts: %w", err)
 		}
 	}
-	return nil
+	status, err := w.awaitBackup(ctx)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.source, b.logs[shortID(status.ClusterID)] = status.ClusterID, &w.applied
+	return err
 }
 
-// bucketClient is a [backupstore.Place] that changes nothing once killed is closed.
-type bucketClient struct {
-	*bucket
-	killed <-chan struct{}
-}
-
-// String implements backupstore.Place.
-func (bucketClient) String() string { return "the bucket" }
-
-// change calls f with the files of the backup bucket after a simulated write latency. It fails
-// instead if the process was killed in the meantime.
-func (c bucketClient) change(f func(map[string][]byte)) error {
-	time.Sleep(bucketLatency)
-	select {
-	case <-c.killed:
-		return errors.New("the process was killed")
-	default:
+// prepareResident creates the resident, its first data, and a token with the role operate.
+func (w *world) prepareResident(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
+	defer cancel()
+	if w.backups.resident, err = w.newResident(); err != nil {
+		return err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.files == nil {
-		c.files = map[string][]byte{}
+	access := w.backups.resident.conn.Access()
+	token, _, err := access.CreateToken(ctx, "operator", 0)
+	if err != nil {
+		return err
 	}
-	f(c.files)
-	return nil
+	return errors.Join(
+		access.Grant(ctx, client.AccessRule{Identity: "operator", Role: "operate"}), os.WriteFile(operatorTokenFile, []byte(token), 0o600),
+		w.backups.resident.prepare(ctx),
+	)
 }
 
-// List implements backupstore.Place.
-func (c bucketClient) List(context.Context) (files []backupstore.File, _ error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for name, data := range c.files {
-		f, _ := backupstore.NewFile(name, int64(len(data)))
-		files = append(files, f)
+// shortID returns the part of a cluster's ID that the names of its backups contain.
+func shortID(id string) string { return id[:min(len(id), 8)] }
+
+// awaitBackup waits until a backup contains the cluster's present revision, and returns the cluster's
+// status.
+func (w *world) awaitBackup(ctx context.Context) (client.Status, error) {
+	conn := w.backups.resident.conn
+	saved, err := conn.Agent("backed-up").Save(ctx, nil, client.Overwrite())
+	if err != nil {
+		return client.Status{}, err
 	}
-	return files, nil
-}
-
-// Create implements backupstore.Place.
-func (c bucketClient) Create(_ context.Context, name string) (backupstore.Upload, error) {
-	return &bucketUpload{client: c, name: name}, nil
-}
-
-// Open implements backupstore.Place.
-func (c bucketClient) Open(_ context.Context, name string) (backupstore.Content, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	data, ok := c.files[name]
-	if !ok {
-		return nil, fs.ErrNotExist
+	status, err := conn.Cluster().Status(ctx)
+	if err != nil {
+		return status, err
 	}
-	return bucketObject{bytes.NewReader(data)}, nil
-}
-
-// Remove implements backupstore.Place.
-func (c bucketClient) Remove(_ context.Context, f backupstore.File) error {
-	return c.change(func(files map[string][]byte) { delete(files, f.Name) })
-}
-
-// bucketUpload is a file that is being written to the backup bucket. It is invisible until it is
-// committed, so two nodes may write at once.
-type bucketUpload struct {
-	bytes.Buffer
-	client bucketClient
-	name   string
-}
-
-// Commit implements backupstore.Upload.
-func (u *bucketUpload) Commit() (err error) {
-	failed := u.client.change(func(files map[string][]byte) {
-		if files[u.name] != nil {
-			err = fs.ErrExist
-			return
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	place, newest := w.place(w.location.Bucket, operator, nil), backupstore.Choice{}
+	for names := []string(nil); async.Sleep(ctx, 200*time.Millisecond); {
+		if now := w.location.Names(); !slices.Equal(names, now) || err != nil {
+			names = now
+			newest, err = backupstore.Choose(ctx, place, backupstore.Query{Cluster: status.ClusterID, Secrets: w.backups.keys.secrets()})
 		}
-		files[u.name] = u.Bytes()
-	})
-	return errors.Join(err, failed)
+		if err == nil && newest.Header.Revision >= saved.Revision {
+			w.count(catchUpVerdict, 1)
+			return status, nil
+		}
+	}
+	return status, &runner.BehaviorError{What: catchUpVerdict, Err: errors.Join(
+		fmt.Errorf("after %s, the newest backup %q has revision %d instead of %d", catchUpTime, newest.Name, newest.Header.Revision, saved.Revision), err,
+	)}
 }
-
-// Discard implements backupstore.Upload.
-func (*bucketUpload) Discard() error { return nil }
-
-type bucketObject struct{ *bytes.Reader }
-
-// Close implements backupstore.Content.
-func (bucketObject) Close() error { return nil }

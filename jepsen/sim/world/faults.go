@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 	"github.com/hawserdb/hawser/jepsen/history"
+	"github.com/hawserdb/hawser/jepsen/sim/bucket"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -26,6 +27,10 @@ type kind struct {
 	// breaks is true if Hawser's guarantees do not cover the fault. Random plans never include such
 	// a fault. It exists to prove that the checkers detect data loss.
 	breaks bool
+	// needsBackups is true if the fault concerns the backups, so that a plan with it has backups.
+	needsBackups bool
+	// needsService is true if the fault is skipped while the cluster waits for a restore.
+	needsService bool
 }
 
 // kinds maps names to fault kinds. A kind that matches a fault of jepsen has the same name.
@@ -49,7 +54,7 @@ var kinds = map[string]kind{
 	"pause-client": {targets: noNodes, do: (*injection).pauseClients}, "kill-client": {targets: noNodes, do: (*injection).killClients},
 	"stall-leader": {targets: leader, do: (*injection).stall},
 	"transfers":    {targets: noNodes, do: (*injection).transfers},
-	"replace-node": {targets: one, do: (*injection).replace},
+	"replace-node": {targets: one, do: (*injection).replace, needsService: true},
 
 	"clock-one": {targets: one, do: (*injection).jump, isClock: true}, "clock-leader": {targets: leader, do: (*injection).jump, isClock: true},
 	"drift-one": {targets: one, do: (*injection).drift, isClock: true}, "drift-leader": {targets: leader, do: (*injection).drift, isClock: true},
@@ -58,9 +63,27 @@ var kinds = map[string]kind{
 	"hung-disk-leader": {targets: leader, do: (*injection).hungDisk},
 	"full-disk-one":    {targets: one, do: (*injection).fullDisk}, "full-disk-all": {targets: all, do: (*injection).fullDisk},
 	"sync-error-one": {targets: one, do: (*injection).syncError},
-	"flip-one":       {targets: one, do: (*injection).flip},
+	"flip-one":       {targets: one, do: (*injection).flip, needsService: true},
 	"put-back-all":   {targets: all, do: (*injection).putBack, breaks: true},
+
+	"bucket-drop":     {targets: noNodes, do: harmBucket(bucket.Drop), needsBackups: true},
+	"bucket-cut":      {targets: noNodes, do: harmBucket(bucket.Cut), needsBackups: true},
+	"bucket-stall":    {targets: noNodes, do: harmBucket(bucket.Stall), needsBackups: true},
+	"bucket-throttle": {targets: noNodes, do: harmBucket(bucket.Throttle), needsBackups: true},
+	"bucket-stale":    {targets: noNodes, do: harmBucket(bucket.Stale), needsBackups: true},
+	LoseCluster:       {targets: noNodes, do: (*injection).hinderRestore, needsBackups: true},
+	rehearsal:         {targets: noNodes, do: (*injection).rehearse, needsBackups: true, needsService: true},
+	backupNow:         {targets: noNodes, do: (*injection).backUpByHand, needsBackups: true, needsService: true},
+	rotateKey:         {targets: all, do: (*injection).rotateKey, needsBackups: true, needsService: true},
+	ownKeys:           {targets: all, do: (*injection).useOwnKeys, needsBackups: true, needsService: true},
 }
+
+// LoseCluster is the fault that destroys all nodes and disks. An empty cluster is then restored from the
+// bucket, while the bucket fails for the fault's duration.
+const LoseCluster = "lose-cluster"
+
+// These faults determine the settings of the backups.
+const rehearsal, backupNow, rotateKey, ownKeys = "rehearsal", "backup-now", "rotate-key", "own-keys"
 
 // Kinds returns the sorted kinds of faults that random plans can include.
 func Kinds() []string {
@@ -93,7 +116,7 @@ func all(h *injection) (nodes []*node) {
 // leader returns a node that considers itself the leader, or any node if there is no leader.
 func leader(h *injection) []*node {
 	nodes := all(h)
-	i := slices.IndexFunc(nodes, func(n *node) bool { opened := n.running(); return opened != nil && opened.Leads() })
+	i := slices.IndexFunc(nodes, (*node).leads)
 	return nodes[max(i, 0):][:1]
 }
 

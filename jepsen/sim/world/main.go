@@ -52,8 +52,8 @@ func Environment() []string {
 func MaxCPUTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
 
 // Main runs a plan and exits. The program must have been built with [goruntime.Link]. Main prints
-// the [Result] as JSON, logs to standard error, and writes history.jsonl and visualizations of
-// violations to the working directory. If profile is true, it also writes cpu.prof.
+// the [Result] as JSON, logs to standard error, and writes one history per cluster and
+// visualizations of violations to the working directory. If profile is true, it also writes cpu.prof.
 func Main(plan Plan, profile bool) {
 	if !goruntime.IsLinked() {
 		exitOn(errors.New("the simulation requires the runtime of jepsen/sim/goruntime"))

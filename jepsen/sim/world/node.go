@@ -64,6 +64,8 @@ type process struct {
 	allowedExits []halt.Reason
 }
 
+func nodeName(i int) string { return fmt.Sprint("n", i+1) }
+
 func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(i + 1)}) }
 
 // drawTuning chooses small memory limits, so that a one-minute run flushes and compacts. Half of
@@ -85,7 +87,7 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	n.changed.L = &n.mu
 	n.clock.set(between(rng, -50*time.Millisecond, 50*time.Millisecond), (rng.Float64()-0.5)*1e-4)
 	at := func(ip netip.Addr, port uint16) string { return netip.AddrPortFrom(ip, port).String() }
-	name := fmt.Sprint("n", i+1)
+	name := nodeName(i)
 	n.speed = 100 - pick(rng, 0, w.Drift, int(rng.Float64()*float64(w.Drift)))
 	w.log.Info("monotonic clock", "node", name, "percent", n.speed)
 	n.cfg = cluster.Config{
@@ -96,6 +98,13 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 		n.cfg.Join = append(n.cfg.Join, at(nodeIP(other), 7421))
 	}
 	n.cfg.Tuning.Wall = &n.clock
+	if w.location != nil {
+		n.cfg.Backup, n.cfg.AwaitArchive = w.backups.scheduleOf(name), w.number > 0
+		n.cfg.Tuning.OnApply = func(index, term uint64, data []byte) { w.applied.Add(index, term, data, goruntime.Now()) }
+		if w.number == 0 {
+			n.cfg.AdminTokenFile = w.backups.credentials().Token
+		}
+	}
 	return n
 }
 
@@ -142,7 +151,9 @@ func (n *node) boot() (*process, cluster.Config) {
 	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), allowedExits: slices.Clone(n.allowedExits)}
 	n.process = p
 	cfg := n.cfg
-	cfg.Backup = n.world.backupOf(p)
+	if n.world.location != nil {
+		cfg.Backup.To = n.world.place(n.world.location.Bucket, n.cfg.Name, p.killed)
+	}
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
 	return p, cfg
 }
@@ -191,6 +202,9 @@ func (p *process) Write(line []byte) (int, error) {
 	if bytes.Contains(line, []byte("call panicked")) {
 		p.world.report("no call has panicked", fmt.Errorf("%.300s", line))
 	}
+	if p.world.location != nil {
+		p.world.checkLogLine(line)
+	}
 	return os.Stderr.Write(line)
 }
 
@@ -212,6 +226,12 @@ func (n *node) kill(loss simdisk.Loss) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.killLocked(loss)
+}
+
+// destroy kills the process, and keeps the node down for the rest of the run.
+func (n *node) destroy() {
+	n.hold()
+	n.kill(simdisk.Kill)
 }
 
 // hold keeps the supervisor from starting a process until release is called.
@@ -312,6 +332,12 @@ func (n *node) running() *cluster.Node {
 		return nil
 	}
 	return n.process.opened.Load()
+}
+
+// leads reports whether the node considers itself the leader.
+func (n *node) leads() bool {
+	opened := n.running()
+	return opened != nil && opened.Leads()
 }
 
 func (n *node) ready(ctx context.Context) error {

@@ -4,6 +4,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -76,16 +77,53 @@ func Workloads() (names []string) {
 
 // Draw returns the plan for a seed. If workloads is empty, the seed picks two workloads. If
 // kindNames is empty, the seed picks a few kinds of faults, because a run with few kinds explores
-// each more deeply.
+// each more deeply. An even seed also picks some faults of the backups.
 func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Plan {
-	rng := rand.New(rand.NewPCG(seed, 1))
+	rng, backupRNG := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	if picked := some(rng, Workloads(), 2); len(workloads) == 0 {
 		workloads = picked
 	}
-	if picked := some(rng, Kinds(), 3+rng.IntN(8)); len(kindNames) == 0 {
-		kindNames = picked
+	ofCluster, ofBackups := splitKinds(Kinds())
+	ofCluster, ofBackups = some(rng, ofCluster, 3+rng.IntN(8)), some(backupRNG, ofBackups, 2+backupRNG.IntN(3))
+	switch {
+	case len(kindNames) > 0:
+		ofCluster, ofBackups = splitKinds(kindNames)
+	case !hasBackups(seed):
+		ofBackups = nil
+	case backupRNG.IntN(3) == 0 && !slices.Contains(ofBackups, LoseCluster):
+		ofBackups = append(ofBackups, LoseCluster)
 	}
-	p := Plan{Seed: seed, Duration: duration, Pace: DefaultPace, Workloads: workloads}
+	p := Plan{Seed: seed, Duration: duration, Pace: DefaultPace, Workloads: workloads, Faults: drawFaults(rng, ofCluster, duration, 3*time.Second)}
+	p.Drift = pick(rng, 0, MaxDrift)
+	if i := slices.Index(ofBackups, LoseCluster); i >= 0 {
+		ofBackups = slices.Delete(ofBackups, i, i+1)
+		p.Faults = append(p.Faults, drawLosses(backupRNG, duration)...)
+	}
+	p.Faults = append(p.Faults, drawFaults(backupRNG, ofBackups, duration, duration/5)...)
+	p.Faults = p.sortedFaults()
+	return p
+}
+
+// hasBackups reports whether the nodes write backups with a seed, whatever the faults are.
+func hasBackups(seed uint64) bool { return seed%2 == 0 }
+
+// splitKinds separates the kinds of faults that concern the backups from the others.
+func splitKinds(names []string) (ofCluster, ofBackups []string) {
+	for _, name := range names {
+		if kinds[name].needsBackups {
+			ofBackups = append(ofBackups, name)
+		} else {
+			ofCluster = append(ofCluster, name)
+		}
+	}
+	return ofCluster, ofBackups
+}
+
+// drawFaults returns a series of faults of the given kinds, with pauses of up to maxPause.
+func drawFaults(rng *rand.Rand, kindNames []string, duration, maxPause time.Duration) (faults []Fault) {
+	if len(kindNames) == 0 {
+		return nil
+	}
 	draw := func(at time.Duration) Fault {
 		f := Fault{Kind: kindNames[rng.IntN(len(kindNames))], At: at, For: between(rng, 0, 6*time.Second)}
 		if rng.IntN(8) == 0 {
@@ -93,18 +131,37 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 		}
 		return f
 	}
-	for at := between(rng, 0, 2*time.Second); at < duration; at += between(rng, 0, 3*time.Second) {
+	for at := between(rng, 0, maxPause*2/3); at < duration; at += between(rng, 0, maxPause) {
 		first := draw(at)
 		second := draw(at + between(rng, 0, first.For))
-		p.Faults = append(p.Faults, first)
+		faults = append(faults, first)
 		at += first.For
 		if rng.IntN(3) == 0 && second.At < duration && mayOverlap(first, second) {
-			p.Faults = append(p.Faults, second)
+			faults = append(faults, second)
 			at = max(at, second.At+second.For)
 		}
 	}
-	p.Drift = pick(rng, 0, MaxDrift)
-	return p
+	return faults
+}
+
+// drawLosses returns one or two losses of the cluster.
+func drawLosses(rng *rand.Rand, duration time.Duration) (faults []Fault) {
+	n := time.Duration(1 + rng.IntN(2))
+	for i := range n {
+		share := (duration / n).Truncate(time.Millisecond)
+		faults = append(faults, Fault{Kind: LoseCluster, At: i*share + between(rng, 0, share/2) + (share / 3).Truncate(time.Millisecond), For: between(rng, 0, share/6)})
+	}
+	return faults
+}
+
+// sortedFaults returns the faults in the order of their starts.
+func (p Plan) sortedFaults() []Fault {
+	return slices.SortedStableFunc(slices.Values(p.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
+}
+
+// has reports whether the plan has a fault of one of these kinds.
+func (p Plan) has(kindNames ...string) bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return slices.Contains(kindNames, f.Kind) })
 }
 
 // mayOverlap reports whether Hawser's guarantees still apply if a and b are active at once. The

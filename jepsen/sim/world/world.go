@@ -20,14 +20,15 @@ import (
 
 	gometrics "github.com/armon/go-metrics"
 
-	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/fencedresource"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/sim/bucket"
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
+	"github.com/hawserdb/hawser/jepsen/sim/reference"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -45,10 +46,13 @@ const (
 	resourceAddr = "127.77.0.100:80"
 )
 
-// world is a simulated cluster with its clients. It is a runner.Cluster.
+// world is one simulated cluster with its clients, from its start to its loss or the end of the run. It
+// is a runner.Cluster.
 type world struct {
-	Plan
+	*simulation
 
+	// number counts the clusters that were lost before this one.
+	number   uint64
 	net      *simnet.Net
 	nodes    []*node
 	trial    *runner.Runner
@@ -58,40 +62,63 @@ type world struct {
 	syncTime time.Duration
 	// losing is locked by a fault that destroys a node's data, and stays locked until the cluster's
 	// membership is restored.
-	losing  sync.Mutex
-	clients atomic.Pointer[clientProcess]
-	bucket  bucket
+	losing sync.Mutex
+	// rehearsing is locked while a second cluster writes to the location.
+	rehearsing sync.Mutex
+	clients    atomic.Pointer[clientProcess]
+	// location is the backup location as this cluster sees it, or nil if the run has no backups.
+	location *location
+	// applied holds the cluster's committed entries.
+	applied reference.Log
 
-	mu       sync.Mutex // guards all below
-	failures []check.Verdict
-	damaged  []check.Span
+	mu      sync.Mutex // guards damaged
+	damaged []check.Span
 }
 
-// run runs a plan in the caller's synctest bubble. An error means that the harness failed.
-func run(ctx context.Context, plan Plan) (Result, error) {
-	recorder, err := history.CreateWith("history.jsonl", strictClock())
-	if err := errors.Join(err, os.WriteFile(secretFile, []byte(peer.NewSecret()), 0o600)); err != nil {
-		return Result{}, err
+// newWorld starts the nodes of a cluster. If the cluster replaces another, the nodes wait for a restore.
+func (s *simulation) newWorld(ctx context.Context, number uint64, stored *bucket.Bucket) (*world, error) {
+	file := "history.jsonl"
+	if number > 0 {
+		file = fmt.Sprintf("history-%d.jsonl", number+1)
 	}
-	w := &world{Plan: plan, net: simnet.New(plan.Seed), recorder: recorder}
+	recorder, err := history.CreateWith(file, strictClock())
+	if err != nil {
+		return nil, err
+	}
+	w := &world{simulation: s, number: number, net: simnet.New(s.Seed + number), recorder: recorder}
 	w.net.Now = goruntime.Now
 	w.log = w.logger(os.Stderr)
-	if err := w.start(ctx); err != nil {
-		return Result{}, err
+	if stored != nil {
+		w.location = &location{Bucket: stored, failing: make(chan bucket.Fault, 1)}
 	}
-	if err := w.try(ctx); err != nil {
-		w.report("the run ends early", err)
-	}
-	ops, err := recorder.Close()
+	s.current.Store(w)
+	return w, w.start(ctx)
+}
+
+// finish runs the checkers on the cluster's history.
+func (w *world) finish() error {
+	ops, err := w.recorder.Close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	verdicts := append(w.trial.Check(ops, w.damaged), w.failures...)
+	verdicts := w.trial.Check(ops, w.damaged)
 	for _, v := range verdicts {
 		if v.Picture != nil {
 			err = errors.Join(err, os.WriteFile(v.Name+".html", v.Picture, 0o600))
 		}
+		for i, text := range v.Violations {
+			v.Violations[i] = w.label() + text
+		}
 	}
-	return Result{Verdicts: verdicts, Ops: len(ops), Virtual: recorder.Now()}, err
+	w.add(Result{Verdicts: verdicts, Ops: len(ops), Virtual: w.recorder.Now()})
+	return err
+}
+
+// label returns the prefix of the cluster's violations, which is empty for the first cluster of a run.
+func (w *world) label() string {
+	if w.number == 0 {
+		return ""
+	}
+	return fmt.Sprintf("cluster %d: ", w.number+1)
 }
 
 // strictClock returns a strictly increasing virtual clock, because checkers need the order of
@@ -110,7 +137,7 @@ func strictClock() func() time.Duration {
 
 // start starts the nodes and the resource, and creates the runner.
 func (w *world) start(ctx context.Context) error {
-	rng := rand.New(rand.NewPCG(w.Seed, 0))
+	rng := rand.New(rand.NewPCG(w.Seed, w.number<<32))
 	tuning := drawTuning(rng)
 	latency := pick(rng, 0, 2*time.Millisecond, 10*time.Millisecond)
 	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
@@ -132,7 +159,10 @@ func (w *world) start(ctx context.Context) error {
 	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
 	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // serves until the process exits
 
-	site := workload.Site{Resource: resourceAddr, Connect: w.connect}
+	site := workload.Site{Resource: resourceAddr, Connect: w.connect, Files: w.backups.credentials()}
+	if w.number > 0 { // the checkers expect a namespace without the agents of earlier clusters
+		site.Namespace = fmt.Sprint("cluster-", w.number+1)
+	}
 	w.trial = &runner.Runner{
 		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, ExternalClients: true, Samples: 30,
 		Workloads: w.workloads(site),
@@ -140,40 +170,51 @@ func (w *world) start(ctx context.Context) error {
 	return nil
 }
 
-func (w *world) try(ctx context.Context) error {
+// awaitReady waits until the nodes of a new cluster are ready.
+func (w *world) awaitReady(ctx context.Context) error {
 	starting, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	if err := w.Ready(starting); err != nil {
 		return &runner.BehaviorError{What: "the cluster does not start", Err: err}
 	}
 	// Discard the metrics of libraries, which would cost a thirtieth of the run time.
-	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {
-		return err
-	}
+	_, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink))
+	return err
+}
+
+// work runs the clients during a period of the plan, and reads the cluster's final state. It calls atEnd
+// when the period ends, before any fault is healed.
+func (w *world) work(ctx context.Context, during period, atEnd func()) error {
 	stop, err := w.trial.Watch(ctx)
 	defer stop()
 	if err != nil {
 		return err
 	}
-	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/minClients), w.Duration, w.inject); err != nil {
-		return err
-	}
-	if w.archives() != nil {
-		if err := w.checkChains(ctx); err != nil {
-			w.report(workload.ChainsVerdict, err)
+	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/minClients), during.to-during.from, func(ctx context.Context) error {
+		var tasks sync.WaitGroup
+		tasks.Go(func() { w.superviseClients(ctx) })
+		if w.location != nil {
+			tasks.Go(func() { w.backups.resident.run(ctx) })
+			tasks.Go(func() { w.drillOften(ctx) })
 		}
+		context.AfterFunc(ctx, atEnd)
+		w.inject(ctx, during.faults(w.Plan), during.from)
+		tasks.Wait()
+		time.Sleep(drainTime)
+		return nil
+	}); err != nil {
+		return err
 	}
 	return w.trial.Inspect(ctx)
 }
 
-// inject injects each fault at its scheduled time. It returns when ctx is done and all faults are
-// healed.
-func (w *world) inject(ctx context.Context) error {
+// inject injects each fault at its scheduled time, which now is elapsed. It returns when ctx is done and
+// all faults are healed.
+func (w *world) inject(ctx context.Context, scheduled []Fault, elapsed time.Duration) {
 	var faults sync.WaitGroup
-	faults.Go(func() { w.superviseClients(ctx) })
-	for _, f := range w.Faults {
+	for _, f := range scheduled {
 		faults.Go(func() {
-			if !async.Sleep(ctx, f.At) {
+			if !async.Sleep(ctx, f.At-elapsed) {
 				return
 			}
 			ctx, cancel := context.WithTimeout(ctx, f.For)
@@ -188,8 +229,6 @@ func (w *world) inject(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	faults.Wait()
-	time.Sleep(drainTime)
-	return nil
 }
 
 // report records a failure that the checkers cannot see, under the given name. If err is a
@@ -199,10 +238,11 @@ func (w *world) report(name string, err error) {
 		name = shown.What
 	}
 	w.log.Error("finding", "name", name, "error", err)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.failures = append(w.failures, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
+	w.add(Result{Verdicts: []check.Verdict{{Name: name, Violations: []string{fmt.Sprintf("%s: %v", w.now(), err)}}}})
 }
+
+// now describes the present moment for a violation.
+func (w *world) now() string { return fmt.Sprintf("%sat %.3fs", w.label(), w.recorder.Now().Seconds()) }
 
 // clientIP returns the unique address of a client.
 func clientIP(id int) netip.Addr { return netip.AddrFrom4([4]byte{127, 78, byte(id >> 8), byte(id)}) }
