@@ -267,7 +267,9 @@ func All() []Mutant {
 		{
 			Name: "archive-stale", Defect: "a node writes an archive without confirming that it is up to date",
 			By:   []string{"revisions follow real time"},
-			File: "cluster/service/archive.go", Change: []string{"s.exportView(ctx, r.GetRead())", "s.exportView(ctx, &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE})"},
+			File: "cluster/service/archive.go", Change: []string{
+				"s.exportView(ctx, r)", "s.exportView(ctx, &hawserv1.ExportRequest{Read: &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE}})",
+			},
 			Faults: []string{"pause-one", "cut-one", "slow-links"}, Workloads: []string{"archives", "register"},
 		},
 		{
@@ -315,6 +317,58 @@ func All() []Mutant {
 			Name: "expires-while-open", Defect: "a lease can still be renewed while its end is being proposed",
 			Test: "TestManager_RenewalsAroundTheDeadline",
 			File: "cluster/leader/lease/table.go", Change: []string{"\t\t\tm.lease.state = closing\n", "\t\t\tm.lease.state = open\n"},
+		},
+		{
+			Name: "old-key-called-unneeded", Defect: "after a key rotation, the log calls the previous key unneeded although backups need it",
+			Test: "TestEncryption_LogsThatBackupsNeedThePreviousKey",
+			File: "cluster/encryption.go", Change: []string{
+				"log.Info(keyChanged, \"key\", e.node", "log.Info(\"the encryption key has changed; the previous key is no longer needed\", \"key\", e.node",
+			},
+		},
+		{
+			Name: "restore-compared-with-itself", Defect: "a restore checks its result by comparing the cluster with itself",
+			Test: "TestRestore_DetectsEveryMissingItem",
+			File: "internal/backupclient/compare.go", Change: []string{"sent.differences(stored, now)", "stored.differences(stored, now)"},
+		},
+		{
+			Name: "chain-copies-its-archive", Defect: "reading a chain needs temporary space for the full archive too",
+			Test: "TestOpenChain_NeedsSpaceForIncrementsOnly",
+			File: "internal/backupstore/chain.go", Change: []string{
+				"\t\treplay := increment.NewReplay(db, full, s)\n", `copied, _ := os.Create(filepath.Join(db.Dir(), "archive"))
+					for item := range full.Encoded() {
+						copied.Write(item)
+					}
+					copied.Close()
+					replay := increment.NewReplay(db, full, s)
+				`,
+			},
+		},
+		{
+			Name: "chain-space-unchecked", Defect: "reading a chain fills the temporary directory instead of checking its space first",
+			Test: "TestOpenChain_ChecksSpaceFirst",
+			File: "internal/backupstore/chain_space.go", Change: []string{"if need() <= free {", "if true {"},
+		},
+		{
+			Name: "limit-shared-by-tenants", Defect: "a token for one prefix can hold the limit of another prefix, and change its rate",
+			Test: "TestQueues_TenantCannotUseAnotherLimit", Package: "cluster",
+			File: "cluster/authz/queue.go", Change: []string{`if scope == "" || queue.IsInScope(s.Labels, scope) {`, "if true {"},
+		},
+		{
+			Name: "served-prefixes-unshared", Defect: "one identity can use up all served prefixes",
+			Test: "TestQueues_ShareOfServedPrefixes", Package: "fsm",
+			File: "fsm/queue/serve.go", Change: []string{"row); err != nil || refusal != nil {", "row); err != nil {"},
+		},
+		{
+			Name: "metrics-name-queues", Defect: "/metrics names queues and topics without a token",
+			Test: "TestMetrics_NameNoTenantWithoutFullAccess",
+			File: "cluster/metrics_public.go", Change: []string{"!slices.Contains(publicLabels, l.GetName())", `l.GetName() == "agent"`},
+		},
+		{
+			Name: "label-key-cut-at-equals", Defect: "a label whose key contains an equals sign cannot be found",
+			Test: "TestLabelFilter_AcceptsEveryCharacter",
+			File: "gateway/value.go", Change: []string{
+				"range f.Encoded {\n", "range f.Encoded {\n\t\tkey, value, _ = strings.Cut(key+\"=\"+value, \"=\")\n",
+			},
 		},
 		{
 			Name: "log-end-unchecked", Defect: "a node whose log has lost its tail keeps running",

@@ -6,6 +6,7 @@
 package mutant
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,7 +18,7 @@ import (
 	"strings"
 )
 
-// Mutant is a defect, expressed as text replacements in one source file.
+// Mutant is a defect, expressed as text replacements in source files.
 type Mutant struct {
 	Name string
 	// Defect describes the defect.
@@ -25,16 +26,29 @@ type Mutant struct {
 	File   string
 	// Change lists pairs of original text and replacement.
 	Change []string
+	// Also lists the changes to other files, which remove further safeguards against the defect.
+	Also []Edit
 	// By lists the expected detectors: names of checkers, [Ended], or a substring of a failure seen
 	// in the cluster's behavior. Findings by other detectors do not count.
 	By []string
-	// Test names a Go test in the directory of File that must fail with the defect. It replaces a
-	// run for defects that clients cannot see, or that need a timing that runs never hit.
-	Test string
+	// Test names a Go test that must fail with the defect. It replaces a run for defects that clients
+	// cannot see, or that need a timing that runs never hit. Package is the test's directory, if that is
+	// not the directory of File.
+	Test, Package string
 	// Faults and Workloads select the faults and workloads that expose the defect. An empty list
 	// selects all.
 	Faults, Workloads []string
 }
+
+// Edit lists pairs of original text and replacement in one source file.
+type Edit struct {
+	File   string
+	Change []string
+}
+
+func (m Mutant) edits() []Edit { return append([]Edit{{m.File, m.Change}}, m.Also...) }
+
+func (m Mutant) testDir() string { return cmp.Or(m.Package, path.Dir(m.File)) }
 
 // Ended is the detector name for a node exit that no fault explains.
 const Ended = "a node's exit"
@@ -73,7 +87,7 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	}
 	test := func(flags ...string) (string, error) {
 		args := append([]string{"test", "-run", "^" + m.Test + "$", "-v"}, flags...)
-		run := exec.CommandContext(ctx, "go", append(args, "./"+path.Dir(m.File))...)
+		run := exec.CommandContext(ctx, "go", append(args, "./"+m.testDir())...)
 		run.Dir = root
 		out, err := run.CombinedOutput()
 		return string(out), err
@@ -94,26 +108,30 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 
 // overlay writes a build overlay that contains the defect, and returns its path.
 func (m Mutant) overlay(root, dir string) (string, error) {
-	_, changed, err := m.texts(root)
-	if err != nil {
-		return "", err
+	texts := map[string]string{}
+	for _, e := range m.edits() {
+		_, changed, err := e.texts(root)
+		if err != nil {
+			return "", fmt.Errorf("mutant %s: %w", m.Name, err)
+		}
+		texts[e.File] = changed
 	}
-	return writeOverlay(root, filepath.Join(dir, m.Name), map[string]string{m.File: changed})
+	return writeOverlay(root, filepath.Join(dir, m.Name), texts)
 }
 
-// texts returns the mutant's file without and with the defect. It fails unless each original text
-// occurs exactly once, so that no mutant silently lacks its defect.
-func (m Mutant) texts(root string) (sound, changed string, err error) {
-	source, err := os.ReadFile(filepath.Join(root, m.File))
+// texts returns the file without and with the defect. It fails unless each original text occurs
+// exactly once, so that no mutant silently lacks its defect.
+func (e Edit) texts(root string) (sound, changed string, err error) {
+	source, err := os.ReadFile(filepath.Join(root, e.File))
 	if err != nil {
-		return "", "", fmt.Errorf("mutant %s: %w", m.Name, err)
+		return "", "", err
 	}
 	changed = string(source)
-	for i := 0; i+1 < len(m.Change); i += 2 {
-		if n := strings.Count(changed, m.Change[i]); n != 1 {
-			return "", "", fmt.Errorf("mutant %s: %s has %d matches, expected one: %s", m.Name, m.File, n, m.Change[i])
+	for i := 0; i+1 < len(e.Change); i += 2 {
+		if n := strings.Count(changed, e.Change[i]); n != 1 {
+			return "", "", fmt.Errorf("%s has %d matches, expected one: %s", e.File, n, e.Change[i])
 		}
-		changed = strings.Replace(changed, m.Change[i], m.Change[i+1], 1)
+		changed = strings.Replace(changed, e.Change[i], e.Change[i+1], 1)
 	}
 	return string(source), changed, nil
 }

@@ -22,33 +22,27 @@ func TestMutants_FindTheirText(t *testing.T) {
 		if (m.Test == "") == (len(m.By) == 0) {
 			t.Errorf("mutant %s is to be found by %q and by the test %q: one of them it must be", m.Name, m.By, m.Test)
 		}
-		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(m.File)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		text := string(source)
-		for i := 0; i+1 < len(m.Change); i += 2 {
-			if n := strings.Count(text, m.Change[i]); n != 1 {
-				t.Errorf("mutant %s: %s has %d times, and not once: %s", m.Name, m.File, n, m.Change[i])
+		for _, e := range m.edits() {
+			if _, _, err := e.texts(filepath.Join("..", "..")); err != nil {
+				t.Errorf("mutant %s: %v", m.Name, err)
 			}
-			text = strings.Replace(text, m.Change[i], m.Change[i+1], 1)
 		}
 	}
 }
 
-// Claim: every expected detector exists, as a checker, a failure that a run can report, or a test
-// beside the file. Otherwise the mutant could never be detected.
+// Claim: every expected detector exists, as a checker, a failure that a run can report, or a test.
+// Otherwise the mutant could never be detected.
 func TestMutants_FindersExist(t *testing.T) {
 	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") +
-		sources(t, "../runner/*.go") + sources(t, "../workload/*.go")
+		sources(t, "../runner/*.go") + sources(t, "../workload/*.go") + sources(t, "../sim/world/*.go")
 	for _, m := range append(All(), Simulated()...) {
 		for _, name := range m.By {
 			if name != Ended && !strings.Contains(reports, name+`"`) {
 				t.Errorf("mutant %s: nothing reports %q", m.Name, name)
 			}
 		}
-		if m.Test != "" && !strings.Contains(sources(t, filepath.Join("..", "..", filepath.Dir(m.File), "*_test.go")), "func "+m.Test+"(") {
-			t.Errorf("mutant %s: there is no test %s beside %s", m.Name, m.Test, m.File)
+		if m.Test != "" && !strings.Contains(sources(t, filepath.Join("..", "..", m.testDir(), "*_test.go")), "func "+m.Test+"(") {
+			t.Errorf("mutant %s: there is no test %s in %s", m.Name, m.Test, m.testDir())
 		}
 	}
 }

@@ -6,7 +6,7 @@ package mutant
 // Simulated returns additional mutants that only the simulator must detect. Their Faults name the
 // simulator's fault kinds.
 func Simulated() []Mutant {
-	return []Mutant{
+	return append(ofBackups(), []Mutant{
 		{
 			Name: "snapshot-unflushed", Defect: "the log is truncated before the state is on disk",
 			By:   []string{Ended},
@@ -46,9 +46,9 @@ func Simulated() []Mutant {
 		},
 		{
 			Name: "increment-skips-an-entry", Defect: "an increment lacks the first change after the previous backup",
-			By:   []string{"backup chains"},
+			By:   []string{"restores equal their source", "restores succeed"},
 			File: "fsm/changes.go", Change: []string{"if _, ok := written[string(key)]; !ok {", "if time == c.start {\n\t\t\twritten[\"r\"] = struct{}{}\n\t\t} else {"},
-			Workloads: []string{"archives"}, Faults: []string{"kill-one", "transfers"},
+			Faults: []string{"lose-cluster"},
 		},
 		{
 			Name: "lease-trusted-too-long", Defect: "a client trusts its lease for two TTLs",
@@ -118,5 +118,5 @@ func Simulated() []Mutant {
 			File: "fsm/stream/step.go", Change: []string{"e.Attempt != known.attempt", "e.Attempt == \"\""},
 			Workloads: []string{"streams"}, Faults: []string{"slow-links"},
 		},
-	}
+	}...)
 }

@@ -4,6 +4,7 @@
 package mutant
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -26,15 +27,15 @@ const Switch = "HAWSER_MUTANT"
 func Switched(root, dir string, mutants []Mutant) (string, error) {
 	texts := map[string]string{}
 	for i, m := range mutants {
-		sound, changed, err := m.texts(root)
-		if err != nil {
-			return "", err
-		}
-		if texts[m.File] == "" {
-			texts[m.File] = strings.Replace(sound, "\nimport ", "\nimport mutantos \"os\"\nimport ", 1)
-		}
-		if texts[m.File], err = graft(texts[m.File], sound, changed, m.Name, fmt.Sprint("Mutant", i)); err != nil {
-			return "", fmt.Errorf("mutant %s: %w", m.Name, err)
+		for _, e := range m.edits() {
+			sound, changed, err := e.texts(root)
+			if err == nil {
+				text := cmp.Or(texts[e.File], strings.Replace(sound, "\nimport ", "\nimport mutantos \"os\"\nimport ", 1))
+				texts[e.File], err = graft(text, sound, changed, m.Name, fmt.Sprint("Mutant", i))
+			}
+			if err != nil {
+				return "", fmt.Errorf("mutant %s: %w", m.Name, err)
+			}
 		}
 	}
 	return writeOverlay(root, filepath.Join(dir, "switched"), texts)
