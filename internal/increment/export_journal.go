@@ -159,7 +159,9 @@ func (x *exporter) journal(ctx context.Context, owner hawser.AgentID, number uin
 		if err := x.journalItem(j, p.owner); err != nil {
 			return err
 		}
-		isNeeded := func(e *snapshot.Effect) (uint64, bool) { return e.Sequence, !p.owner.IsZero() || e.Sequence < p.below }
+		isNeeded := func(e *snapshot.Effect) (rank, bool) {
+			return rank{number: e.Sequence}, !p.owner.IsZero() || e.Sequence < p.below
+		}
 		key := JournalKey(j.number)
 		if err := copySorted(ctx, x, j.items, append(slices.Clip(key), 0), append(key, bytes.Repeat([]byte{0xff}, 17)...), isNeeded); err != nil {
 			return err

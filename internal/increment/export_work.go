@@ -149,10 +149,14 @@ func (x *exporter) cuts(ctx context.Context) error {
 	return copyKind[*snapshot.Cut](ctx, x, x.work.cuts, kindCut)
 }
 
-// transactions writes the current transactions, and then the remembered ones, oldest first.
+// transactions writes the current transactions, and then the remembered ones of each namespace, oldest
+// first. The full archive has the same order. A different order would alternate between its frames, and
+// read a frame again for each transaction.
 func (x *exporter) transactions(ctx context.Context) error {
 	if err := copyKind[*snapshot.Transaction](ctx, x, x.work.transactions, kindTransaction); err != nil {
 		return err
 	}
-	return copySorted(ctx, x, x.work.transactions, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (uint64, bool) { return t.DecidedAt, true })
+	return copySorted(ctx, x, x.work.transactions, Key{kindPast}, Key{kindPast + 1}, func(t *snapshot.Transaction) (rank, bool) {
+		return rank{t.ID.Namespace, t.DecidedAt}, true
+	})
 }

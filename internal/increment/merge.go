@@ -106,15 +106,21 @@ func eachMerged[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.
 	})
 }
 
-// copySorted writes the records with keys in [lower, upper) to the archive. It sorts them by the number
-// that rank returns for each record's first item, and then by key. It omits a record if rank returns false.
+// rank is the place of a record in an archive. Ranks sort by namespace, and then by number.
+type rank struct {
+	namespace string
+	number    uint64
+}
+
+// copySorted writes the records with keys in [lower, upper) to the archive. It sorts them by the result
+// of rankOf for each record's first item, and then by key. It omits a record if rankOf returns false.
 // The range old of the full archive may contain other items too, and may have any order. copySorted
 // keeps the keys in memory.
-func copySorted[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.Range, lower, upper Key, rank func(T) (uint64, bool)) error {
+func copySorted[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.Range, lower, upper Key, rankOf func(T) (rank, bool)) error {
 	type ranked struct {
-		rank uint64
-		key  Key
-		old  snapshot.Range // empty for the record of an increment
+		rank
+		key Key
+		old snapshot.Range // empty for the record of an increment
 	}
 	var records []ranked
 	changed := map[string]bool{}
@@ -122,7 +128,7 @@ func copySorted[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.
 		changed[string(key)] = true
 		items, err := parseItems[T](value)
 		if len(items) > 0 {
-			if n, ok := rank(items[0]); ok {
+			if n, ok := rankOf(items[0]); ok {
 				records = append(records, ranked{rank: n, key: bytes.Clone(key)})
 			}
 		}
@@ -142,14 +148,16 @@ func copySorted[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.
 			return nil
 		}
 		key := sortedKey(item)
-		if n, ok := rank(item); ok && key.isIn(lower, upper) && !changed[string(key)] {
+		if n, ok := rankOf(item); ok && key.isIn(lower, upper) && !changed[string(key)] {
 			records = append(records, ranked{n, key, found.Range})
 		}
 		return nil
 	}); err != nil {
 		return err
 	}
-	slices.SortStableFunc(records, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), bytes.Compare(a.key, b.key)) })
+	slices.SortStableFunc(records, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(a.namespace, b.namespace), cmp.Compare(a.number, b.number), bytes.Compare(a.key, b.key))
+	})
 	for _, r := range records {
 		var err error
 		if r.old == (snapshot.Range{}) {
@@ -166,7 +174,7 @@ func copySorted[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.
 
 // copyKind writes the records of all keys of one kind, in ascending order of the keys.
 func copyKind[T snapshot.Item](ctx context.Context, x *exporter, old snapshot.Range, kind byte) error {
-	return copySorted(ctx, x, old, Key{kind}, Key{kind + 1}, func(T) (uint64, bool) { return 0, true })
+	return copySorted(ctx, x, old, Key{kind}, Key{kind + 1}, func(T) (rank, bool) { return rank{}, true })
 }
 
 // copyOld writes the items in a range of the full archive.

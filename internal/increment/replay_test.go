@@ -19,6 +19,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
+// These sizes are from the format of archives.
+const trailerSize, frameHeaderSize = 88, 16
+
 // baseHeader is the header of an archive that the test increments continue.
 var baseHeader = snapshot.Header{ClusterID: header.ClusterID, Generation: 1, CreatedAt: time.Unix(1, 0), Work: true, Position: header.From}
 
@@ -56,7 +59,6 @@ func TestReplay_ComparesCounts(t *testing.T) {
 	if _, err := restoreOn(t, base, sample(t)); err != nil {
 		t.Fatal(err)
 	}
-	const trailerSize, frameHeaderSize = 88, 16
 	offset := base[len(base)-trailerSize+28:][:8]
 	for tag, want := range map[byte]string{1: "agents", 3: "versions", 10: "contents", 17: "messages"} {
 		forged := bytes.Clone(base)
@@ -117,5 +119,26 @@ func TestReplay_KeepsHeader(t *testing.T) {
 		if a.Header() != want {
 			t.Errorf("got %+v, want %+v", a.Header(), want)
 		}
+	}
+}
+
+// Claim: the remembered transactions keep the order of a full archive, so that the merge reads them
+// sequentially however many namespaces there are.
+func TestReplay_KeepsTransactionsByNamespace(t *testing.T) {
+	var items []snapshot.Item
+	for _, namespace := range []string{"a", "b"} {
+		for i, id := range []string{"older", "newer"} {
+			items = append(items, &snapshot.Transaction{
+				ID: hawser.TxnID{Namespace: namespace, ID: id}, Past: true, State: hawser.TxnCommitted, Begun: 1, Deadline: 2, Decided: 2,
+				BegunAt: 1, DecidedAt: uint64(2 + i), Participants: []snapshot.Participant{{Name: "x", Vote: hawser.VoteYes, Acknowledged: true}},
+			})
+		}
+	}
+	a, err := restoreOn(t, archiveOf(t, baseHeader, items...), encode(t, func(*increment.Writer) error { return nil }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := archiveOf(t, header.Archive(), items...); a.SHA256() != sha256.Sum256(want[:len(want)-trailerSize]) {
+		t.Error("the result differs from a full archive")
 	}
 }
