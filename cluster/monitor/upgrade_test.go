@@ -41,6 +41,25 @@ func TestUpgrade_Due(t *testing.T) {
 	}
 }
 
+// Claim: the level counts as rising while only time or a silent member keeps it down. A restore waits
+// in that case, and must not wait for an operator's upgrade.
+func TestUpgrade_IsRising(t *testing.T) {
+	const old = fsm.MaxLevel - 1
+	for name, test := range map[string]struct {
+		u    Upgrade
+		want bool
+	}{
+		"all are new":   {Upgrade{Level: old, Supported: fsm.MaxLevel}, true},
+		"one is silent": {Upgrade{Level: old, Supported: fsm.MaxLevel, Silent: []string{"n2"}}, true},
+		"one holds":     {Upgrade{Level: old, Supported: fsm.MaxLevel, holders: []string{"n2"}}, false},
+		"one is old":    {Upgrade{Level: old, Supported: old}, false},
+	} {
+		if got := test.u.IsRising(); got != test.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
 // Claim: only a newly bootstrapped cluster ignores upgrade holds. The decision depends on the
 // cluster's ID, so a leader that has only just joined an old cluster still respects the holds.
 func TestUpgrade_ReleaseIfNew(t *testing.T) {

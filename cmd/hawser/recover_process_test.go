@@ -163,4 +163,22 @@ func TestClusterRecover_InPlace(t *testing.T) {
 	if got := f.want(t, cmdutil.ExitOK, "", "state", "restore", "scout").stdout; got != "kept" {
 		t.Errorf("restored %q", got)
 	}
+	checkRetentionPause(t, func(args ...string) string { return f.want(t, cmdutil.ExitOK, "", args...).stdout })
+}
+
+// checkRetentionPause checks that the commands report a pause of retention until it is resumed.
+func checkRetentionPause(t *testing.T, run func(args ...string) string) {
+	t.Helper()
+	const paused = "retention is paused after a restore"
+	eventually(t, func() bool { return strings.Contains(run("retention", "show"), paused) }) // the feature level may still be rising
+	for _, resumed := range []string{"resumed", "retention is not paused"} {
+		for _, args := range [][]string{{"retention", "show"}, {"retention", "set", "crew", "--keep-last", "1"}, {"cluster", "status"}, {"doctor"}} {
+			if got := run(args...); strings.Contains(got, paused) != (resumed == "resumed") {
+				t.Errorf("%v, before %q:\n%s", args, resumed, got)
+			}
+		}
+		if got := run("retention", "resume"); !strings.HasPrefix(got, resumed) {
+			t.Errorf("resume printed %q, want %q", got, resumed)
+		}
+	}
 }
