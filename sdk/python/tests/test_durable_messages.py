@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import datetime
 import secrets
+import time
 
 import pytest
 from outside import command, output, working
@@ -141,3 +142,21 @@ def test_a_message_wins_a_race_against_a_sleep_in_every_replay(db):
     assert advance(db, race, "a").state == "waiting"
     durable.answer("a", "yes")
     assert advance(db, race, "a", 2) == ["hello", "yes"]
+
+
+def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db):
+    async def block_loop():  # the check for a suspension and the timeout are then due in the same iteration
+        await asyncio.sleep(0.15)
+        time.sleep(0.4)
+
+    @durable.workflow
+    async def impatient(run):
+        blocker = asyncio.ensure_future(block_loop())
+        try:
+            return await asyncio.wait_for(run.receive(), 0.45)
+        except asyncio.TimeoutError:
+            await blocker
+            return "timed out"
+
+    with working(db, impatient):
+        assert impatient.start("a").result(timeout=30) == "timed out"

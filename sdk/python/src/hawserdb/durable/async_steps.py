@@ -181,6 +181,10 @@ class AsyncStep(Step):
         if not self._outer:  # the run may have been suspended, or a test may have skipped time
             await self._advance_clock(self._execution.timers.resume(self._execution.clock()))
         await self._wait(until, seconds)
+        settled = 0
+        while not self._outer and (fired := self._execution.timers.count_fired()) != settled:
+            settled = fired
+            await self._settle()  # a fired timer wakes no suspended run, so the workflow must react to it first
 
     def _blocks_other_branches(self) -> bool:
         return False

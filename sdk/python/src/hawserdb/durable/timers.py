@@ -133,6 +133,10 @@ class Timers:
         """Make the pending timers outlast a suspension of the run. Later timers do not, so that polling keeps no run awake."""
         self._around_pauses = [timer for timer in self._pending() if timer.name]
 
+    def count_fired(self) -> int:
+        """Return how many of the timers that outlast a suspension have fired."""
+        return sum(timer.has_fired for timer in self._around_pauses)
+
     def seconds_left(self) -> float:
         """Return the seconds until the first timer that outlasts a suspension."""
         return min((timer.due - self.now() for timer in self._around_pauses if timer.is_pending), default=math.inf)
