@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Durable runs while the package of 0.2.0 is in use too. That package comes from the repository's history."""
+"""Durable runs while the package of an earlier release is in use too. That package comes from the repository's history."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import pathlib
 import subprocess
 import sys
 import zipfile
+from typing import NamedTuple
 
 import pytest
 from outside import working
@@ -19,8 +20,20 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import durable
+from hawserdb.durable.journal import FORMAT
 
-COMMIT = "8fa9f673"
+
+class Release(NamedTuple):
+    commit: str
+    format: int
+    workflow: str  # the stored name of the workflow "order"
+    refusal: str  # the error of run() for a run of a later format
+
+
+RELEASES = {
+    "0.2.0": Release("8fa9f673", 2, ":order", "there is another run 'a'"),
+    "0.3.0": Release("3e359e39", 3, "v3::order", "a different run 'a' already exists"),
+}
 JOBS = """
 import asyncio
 from hawserdb import durable
@@ -50,21 +63,26 @@ CALLS = ["a0", "a1", "a2", "b0", "b1", "b2"]
 RESULT = ["a0", "b0", "yes", "a1", "b1", "yes", "a2", "b2", "yes"]
 
 
+@pytest.fixture(scope="module", params=RELEASES)
+def release(request):
+    return RELEASES[request.param]
+
+
 @pytest.fixture(scope="module")
-def released_package(tmp_path_factory):
+def released_package(release, tmp_path_factory):
     top, folder = pathlib.Path(__file__).parents[3], tmp_path_factory.mktemp("released")
     archive = subprocess.run(
-        ["git", "archive", "--format=zip", COMMIT, "sdk/python/src"], cwd=top, capture_output=True, check=False
+        ["git", "archive", "--format=zip", release.commit, "sdk/python/src"], cwd=top, capture_output=True, check=False
     )
     if archive.returncode:
-        pytest.skip(f"this checkout lacks commit {COMMIT}, which is release 0.2.0")
+        pytest.skip(f"this checkout lacks the released commit {release.commit}")
     with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
         files.extractall(folder)
     return folder / "sdk/python/src"
 
 
 class Releases:
-    """One program, in this process and in processes with the package of 0.2.0."""
+    """One program, in this process and in processes with a released package."""
 
     def __init__(self, package, folder):
         self._folder, self._environment = folder, {**os.environ, "PYTHONPATH": str(package)}
@@ -74,7 +92,7 @@ class Releases:
         self.order = names["order"]
 
     def old(self, code):
-        """Run code with the package of 0.2.0, and return what it prints."""
+        """Run code with the released package, and return what it prints."""
         command = [sys.executable, "-c", f"import jobs\nfrom hawserdb import durable\n{code}"]
         ended = subprocess.run(command, cwd=self._folder, env=self._environment, capture_output=True, text=True, check=False)
         return (ended.stdout + ended.stderr).strip()
@@ -97,29 +115,31 @@ def releases(db, released_package, tmp_path):
     return Releases(released_package, tmp_path)
 
 
-def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_a_new_run(db, releases):
-    releases.order.start("new")
+def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_a_newer_format(db, releases, release):
+    if release.format < FORMAT:
+        releases.order.start("new")
     assert releases.old("jobs.order.start('old')") == ""
     for number in range(3):
         with working(db, releases.order) if number == 1 else releases.old_worker():
             idle_in("old", "waiting")
-        if number == 0:
+        if number == 0 and release.format < FORMAT:
             assert db.agent("runs/new").show().head == 1
             durable.cancel("new")
         durable.answer("old", "yes")
     assert advance(db, releases.order, "old") == RESULT
     assert releases.calls() == CALLS
-    assert db.agent("runs/old").show().version.labels["workflow"] == ":order"
+    assert db.agent("runs/old").show().version.labels["workflow"] == release.workflow
 
 
-def test_old_commands_work_with_a_new_run(db, releases):
+def test_old_commands_work_with_a_new_run(db, releases, release):
     for number in range(3):
         advance(db, releases.order, "a")
         if number == 0:
             assert releases.old("print(durable.status('a').questions); durable.answer('a', 'yes')") == "{'Continue?': []}"
-            head = db.agent("runs/a").show().head
-            assert "there is another run 'a'" in releases.old("jobs.order.run('a')")
-            assert db.agent("runs/a").show().head == head
+            if release.format < FORMAT:
+                head = db.agent("runs/a").show().head
+                assert release.refusal in releases.old("jobs.order.run('a')")
+                assert db.agent("runs/a").show().head == head
         else:
             durable.answer("a", "yes")
     assert advance(db, releases.order, "a") == RESULT
