@@ -328,9 +328,10 @@ type Tuning struct {
 	// FS is the file system of the data directory. If it is nil, the node uses the real file
 	// system.
 	FS disk.FS
-	// OnApply, if not nil, is called with each committed Raft entry that holds commands, before the node
-	// applies the entry. It must not block or retain data.
-	OnApply func(index, term uint64, data []byte)
+	// OnApply, if not nil, points to a function that is called with each committed Raft entry that holds
+	// commands, before the node applies the entry. It must not block or retain data. The pointer keeps
+	// Tuning comparable.
+	OnApply *func(index, term uint64, data []byte)
 	// RelativeDataDir keeps a relative DataDir relative, so that the node follows its working
 	// directory when that is moved. The process must not change its working directory.
 	RelativeDataDir bool

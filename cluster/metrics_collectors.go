@@ -154,14 +154,14 @@ type timedMachine struct {
 	*fsm.Machine
 	times *writeTimes
 	// onApply is [Tuning.OnApply].
-	onApply func(index, term uint64, data []byte)
+	onApply *func(index, term uint64, data []byte)
 }
 
 // Apply implements consensus.Machine.
 func (m timedMachine) Apply(entries []fsm.Entry) ([]fsm.Applied, error) {
 	for _, e := range entries {
 		if m.onApply != nil && e.Kind == fsm.EntryCommand {
-			m.onApply(e.Index, e.Term, e.Data)
+			(*m.onApply)(e.Index, e.Term, e.Data)
 		}
 	}
 	start := time.Now()

@@ -100,7 +100,7 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	n.cfg.Tuning.Wall = &n.clock
 	if w.location != nil {
 		n.cfg.Backup, n.cfg.AwaitArchive = w.backups.scheduleOf(name), w.number > 0
-		n.cfg.Tuning.OnApply = func(index, term uint64, data []byte) { w.applied.Add(index, term, data, goruntime.Now()) }
+		n.cfg.Tuning.OnApply = new(func(index, term uint64, data []byte) { w.applied.Add(index, term, data, goruntime.Now()) })
 		if w.number == 0 {
 			n.cfg.AdminTokenFile = w.backups.credentials().Token
 		}
