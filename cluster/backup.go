@@ -256,8 +256,8 @@ func (n *Node) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool,
 	if err != nil || header != a.Header() {
 		return false, err
 	}
-	archived, damage := a.Access()
-	return damage == nil && archived.Equal(access), nil
+	archived, err := a.Access()
+	return err == nil && archived.Equal(access), err
 }
 
 // backupRank returns how many members get the chance to write a due archive before this node does.
