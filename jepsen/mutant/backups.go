@@ -53,8 +53,8 @@ func ofBackups() []Mutant {
 			Name: "unread-archive-removed", Defect: "a node removes its new archive if the bucket fails while the node reads it back",
 			By:   []string{intact},
 			File: "cluster/backup/schedule.go", Change: []string{"secrets, false); errors.Is(err, hawser.ErrCorrupt) {", "secrets, false); err != nil {"},
-			Also:      []Edit{threeAttempts},
-			Workloads: light, Faults: []string{"bucket-drop"},
+			Also:      []Edit{{threeAttempts.File, []string{"attempts == maxAttempts ||", "attempts == 1 ||"}}},
+			Workloads: light, Faults: []string{"bucket-drop", "bucket-cut", "rotate-key"},
 		},
 		{
 			Name: "stall-awaited", Defect: "a request waits for a silent connection until its timeout of minutes",
@@ -81,10 +81,10 @@ func ofBackups() []Mutant {
 			Workloads: light, Faults: []string{"bucket-throttle"},
 		},
 		{
-			Name: "restore-time-wrong", Defect: "a restore prints the time at which the backup began, and contains later changes",
+			Name: "restore-time-wrong", Defect: "a restore prints a later time than that of its state",
 			By:   []string{equal},
-			File: "snapshot/header.go", Change: []string{"h.Position.Offset > 0 && changed.After(h.CreatedAt) {", "h.Position.Offset > 0 && changed.IsZero() {"},
-			Workloads: []string{"cuts"}, Faults: []string{"bucket-throttle"},
+			File: "snapshot/header.go", Change: []string{"\treturn h.CreatedAt\n", "\treturn h.CreatedAt.Add(time.Second)\n"},
+			Workloads: light, Faults: []string{"bucket-throttle"},
 		},
 		{
 			Name: "plaintext-beside-encrypted", Defect: "a manual backup without a key writes plaintext among encrypted backups",

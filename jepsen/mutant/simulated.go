@@ -46,7 +46,7 @@ func Simulated() []Mutant {
 		},
 		{
 			Name: "increment-skips-an-entry", Defect: "an increment lacks the first change after the previous backup",
-			By:   []string{"restores equal their source", "restores succeed"},
+			By:   []string{equal, intact},
 			File: "fsm/changes.go", Change: []string{"if _, ok := written[string(key)]; !ok {", "if time == c.start {\n\t\t\twritten[\"r\"] = struct{}{}\n\t\t} else {"},
 			Faults: []string{"lose-cluster"},
 		},

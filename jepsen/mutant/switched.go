@@ -11,12 +11,15 @@ import (
 	"go/token"
 	"go/types"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
 // Switch is the environment variable that names the enabled mutant in a program built with
 // [Switched].
 const Switch = "HAWSER_MUTANT"
+
+var packageClause = regexp.MustCompile(`(?m)^package \w+$`)
 
 // Switched writes an overlay for one program that contains all the given mutants, and returns the
 // argument for the go command's -overlay. One program saves time, because a build takes much longer
@@ -30,7 +33,7 @@ func Switched(root, dir string, mutants []Mutant) (string, error) {
 		for _, e := range m.edits() {
 			sound, changed, err := e.texts(root)
 			if err == nil {
-				text := cmp.Or(texts[e.File], strings.Replace(sound, "\nimport ", "\nimport mutantos \"os\"\nimport ", 1))
+				text := cmp.Or(texts[e.File], packageClause.ReplaceAllString(sound, "$0\nimport mutantos \"os\""))
 				texts[e.File], err = graft(text, sound, changed, m.Name, fmt.Sprint("Mutant", i))
 			}
 			if err != nil {

@@ -46,6 +46,8 @@ type Fault struct {
 	Burst int
 	// DownloadsOnly limits the fault to the requests that read an object's content.
 	DownloadsOnly bool
+	// If Count is not 0, the fault lets Skip requests pass, and can hit only the next Count requests.
+	Skip, Count int
 }
 
 // injected is an active fault.
@@ -56,6 +58,8 @@ type injected struct {
 	objects map[string]object
 	// left counts the remaining requests of each link's burst.
 	left map[*Link]int
+	// seen counts the requests so far.
+	seen int
 }
 
 // Inject begins a fault, which lasts until heal is called.
@@ -92,8 +96,12 @@ func (b *Bucket) listedLocked() map[string]object {
 const MaxLatency = 20 * time.Millisecond
 
 // A client must abandon a silent download within MaxDownloadStall, and any other silent request within
-// MaxStall.
-const MaxDownloadStall, MaxStall = 30 * time.Second, 70 * time.Second
+// MaxStall. An upload may wait one more second for each uploadBytesPerSecond, because a proxy may have
+// buffered it.
+const (
+	MaxDownloadStall, MaxStall = 30 * time.Second, 70 * time.Second
+	uploadBytesPerSecond       = 256 << 10
+)
 
 // Link is the connection of one process to a bucket. It implements http.RoundTripper.
 type Link struct {
@@ -127,8 +135,11 @@ func (l *Link) draw(r *http.Request) fate {
 		drawn.share = 0
 	}
 	for _, f := range b.faults {
-		switch {
-		case f.Kind == Stale || f.DownloadsOnly && !isDownload(r):
+		if f.Kind == Stale || f.DownloadsOnly && !isDownload(r) {
+			continue
+		}
+		switch f.seen++; {
+		case f.Count > 0 && (f.seen <= f.Skip || f.seen > f.Skip+f.Count):
 			continue
 		case f.left[l] > 0:
 			f.left[l]--
@@ -233,7 +244,7 @@ func (l *Link) stall(r *http.Request) error {
 	}
 	count(1)
 	defer count(-1)
-	limit := MaxStall
+	limit := MaxStall + time.Duration(r.ContentLength/uploadBytesPerSecond)*time.Second
 	if isDownload(r) {
 		limit = MaxDownloadStall
 	}

@@ -15,7 +15,7 @@ import (
 // Tolerance lists the differences between two states that Hawser's manual allows.
 type Tolerance struct {
 	// Purged contains the agents that were purged at any time. A copy may lack such an agent, but not a
-	// part of it.
+	// part of its history. While a purge is unfinished, the agent's inbox may be missing independently.
 	Purged map[hawser.AgentID]bool
 	// IsImported is set if the copy is the state of a cluster at the end of an import. An import aborts
 	// undecided transactions, renews sessions, and dates the agents that were never saved. The restore
@@ -30,14 +30,16 @@ func Diff(source, copied *State, allowed Tolerance) (differences []string) {
 		if allowed.IsImported && isPlaceholder(got.parse()) {
 			continue
 		}
-		delete(omitted, k.agent)
+		if !k.isOfInbox() {
+			delete(omitted, k.agent)
+		}
 		if _, ok := source.items[k]; !ok {
 			differences = append(differences, fmt.Sprintf("%s is not in the source: %s", k, got))
 		}
 	}
 	for k, want := range source.items {
 		switch got, ok := copied.items[k]; {
-		case got == want || omitted[k.agent]:
+		case got == want || !ok && omitted[k.agent] || k.isOfInbox() && !ok && allowed.Purged[k.agent]:
 		case allowed.IsImported && isExplainedByImport(want, got, ok):
 		case !ok:
 			differences = append(differences, fmt.Sprintf("%s is missing", k))
@@ -54,14 +56,15 @@ func diffFloors(source, copied *State, omitted, purged map[hawser.AgentID]bool) 
 	floors, inboxFloors, mayRise := maps.Clone(source.floors), maps.Clone(source.inboxFloors), map[string]bool{}
 	for id := range purged {
 		mayRise[id.Namespace] = true
+		k := key{kind: kindInbox, agent: id}
+		if box, ok := source.items[k].parse().(*snapshot.Inbox); ok && copied.items[k] == (value{}) {
+			inboxFloors[id.Namespace] = max(inboxFloors[id.Namespace], box.Last)
+		}
 	}
 	for id := range omitted {
 		if a, ok := source.items[key{kind: kindAgent, agent: id}].parse().(*snapshot.Agent); ok {
 			f := floors[id.Namespace]
 			floors[id.Namespace] = snapshot.Floor{Number: max(f.Number, a.Head), Epoch: max(f.Epoch, a.Epoch)}
-		}
-		if box, ok := source.items[key{kind: kindInbox, agent: id}].parse().(*snapshot.Inbox); ok {
-			inboxFloors[id.Namespace] = max(inboxFloors[id.Namespace], box.Last)
 		}
 	}
 	namespaces := slices.Concat(

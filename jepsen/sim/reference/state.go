@@ -52,7 +52,9 @@ type value struct {
 	sum  uint32
 }
 
-const kindAgent, kindVersion, kindInbox = "record", "version", "inbox"
+const kindAgent, kindVersion, kindInbox, kindMessage = "record", "version", "inbox", "message"
+
+func (k key) isOfInbox() bool { return k.kind == kindInbox || k.kind == kindMessage }
 
 // Len returns the number of items.
 func (s *State) Len() int { return len(s.items) + len(s.floors) + len(s.inboxFloors) }
@@ -164,7 +166,7 @@ func keyOf(item snapshot.Item) (key, error) {
 	case *snapshot.Policy:
 		return key{kind: "policy", name: item.Namespace + "/" + item.Prefix}, nil
 	case *snapshot.Message:
-		return key{kind: "message", agent: item.Agent, number: item.Number}, nil
+		return key{kind: kindMessage, agent: item.Agent, number: item.Number}, nil
 	case *snapshot.Session:
 		return key{kind: "session", name: item.Namespace + "/" + item.ID.String()}, nil
 	case *snapshot.Transaction:

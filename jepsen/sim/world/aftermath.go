@@ -105,7 +105,8 @@ func (w *world) checkAftermath(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*runner.RecoverTime)
 	defer cancel()
 	r := w.backups.resident
-	if err := retry(ctx, func(ctx context.Context) error { return r.setRetention(ctx, "") }); err != nil {
+	// The save also waits until the nodes have noticed the end of a full disk.
+	if err := retry(ctx, func(ctx context.Context) error { return errors.Join(r.setRetention(ctx, ""), r.save(ctx, "switched")) }); err != nil {
 		return &runner.BehaviorError{What: "a client of the lost cluster does not switch", Err: err}
 	}
 	if err := errors.Join(w.checkLimits(ctx, r), w.checkStream(ctx, r, w.backups.interrupted)); err != nil {

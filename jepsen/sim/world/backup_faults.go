@@ -32,7 +32,7 @@ func harmBucket(kind bucket.Kind) func(*injection, context.Context) {
 		}
 		defer l.Inject(f)()
 		select {
-		case l.failing <- f:
+		case l.failing <- kind:
 		default:
 		}
 		<-ctx.Done()

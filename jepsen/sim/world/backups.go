@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/backupstore/s3"
 	"github.com/hawserdb/hawser/jepsen/runner"
@@ -136,10 +137,18 @@ func (w *world) prepareResident(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return errors.Join(
+	if err := errors.Join(
 		access.Grant(ctx, client.AccessRule{Identity: "operator", Role: "operate"}), os.WriteFile(operatorTokenFile, []byte(token), 0o600),
 		w.backups.resident.prepare(ctx),
-	)
+	); err != nil || w.Seed%4 == 0 {
+		return err
+	}
+	// The nodes' first archive is empty, so most seeds add one whose download takes several requests.
+	return retry(ctx, func(ctx context.Context) error {
+		o := backupclient.BackupOptions{Options: backupclient.Options{Secrets: w.backups.keys.secrets()}}
+		_, err := backupclient.Backup(ctx, w.backups.resident.conn, w.place(w.location.Bucket, operator, nil), o)
+		return err // an attempt fails if a node has written an archive in the same second
+	})
 }
 
 // shortID returns the part of a cluster's ID that the names of its backups contain.

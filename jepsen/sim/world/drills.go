@@ -6,6 +6,7 @@ package world
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -28,27 +29,27 @@ type drillOptions struct {
 }
 
 // drillOften drills at random times, and at the start of each fault of the bucket, until ctx is done.
-// During a fault, it sometimes purges an agent instead.
+// During a fault, it sometimes works on copies of the bucket instead.
 func (w *world) drillOften(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(w.Seed, 4+w.number<<32))
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case f := <-w.location.failing:
-			if rng.IntN(3) == 0 {
-				w.purgeByHand(ctx, f, rng)
+		case kind := <-w.location.failing:
+			if kind != bucket.Stale && rng.IntN(2) == 0 {
+				w.useCopy(ctx, kind, rng)
+				w.useCopy(ctx, kind, rng)
 				continue
 			}
 		case <-time.After(between(rng, 0, 3*archiveEvery)):
 		}
 		o := drillOptions{verify: rng.IntN(3) == 0}
-		if files := w.restorableFiles(); len(files) > 0 && rng.IntN(2) == 0 {
-			if f := pick(rng, files...); rng.IntN(2) == 0 {
-				o.name = f.Name
-			} else {
-				o.until = f.At
-			}
+		switch rng.IntN(4) {
+		case 0:
+			o.name = w.pickRestorable(ctx, rng).Name
+		case 1:
+			o.until = w.pickRestorable(ctx, rng).At
 		}
 		w.drill(ctx, w.location, o)
 	}
@@ -61,11 +62,17 @@ func (w *world) sourceFiles(l *location) []backupstore.File {
 
 func isArchive(f backupstore.File) bool { return !f.IsIncrement() }
 
-// restorableFiles returns the source cluster's backups that are clearly later than its oldest archive.
-func (w *world) restorableFiles() []backupstore.File {
+// pickRestorable returns a random backup of the source cluster that began after the state of its oldest
+// archive, or zero.
+func (w *world) pickRestorable(ctx context.Context, rng *rand.Rand) backupstore.File {
 	files := w.sourceFiles(w.location)
-	oldest := files[max(0, slices.IndexFunc(files, isArchive))]
-	return slices.DeleteFunc(files, func(f backupstore.File) bool { return f.At.Sub(oldest.At) < archiveEvery/4 })
+	first := files[max(0, slices.IndexFunc(files, isArchive))]
+	oldest, err := backupstore.Describe(ctx, w.place(w.location.Clone(), operator, nil), first, w.backups.keys.secrets())
+	if files = w.sourceFiles(w.location); err != nil || !slices.Contains(files, first) {
+		return backupstore.File{}
+	}
+	files = slices.DeleteFunc(files, func(f backupstore.File) bool { return f.At.Sub(oldest.Time()) <= nameError })
+	return pick(rng, append(files, backupstore.File{})...)
 }
 
 // drill reads a backup as a restore would, and notes its contents for the comparison with the source.
@@ -94,10 +101,34 @@ func (w *world) drill(ctx context.Context, l *location, o drillOptions) {
 	}
 }
 
-// purgeByHand does the work of "hawser snapshot purge" on the newest chain, in a copy of the bucket that
-// has the given fault. Whether or not the purge succeeds, the copy must still restore all other agents.
-func (w *world) purgeByHand(ctx context.Context, fault bucket.Fault, rng *rand.Rand) {
+// useCopy reads or purges the newest chain in a copy of the bucket that has one outage. The outage begins
+// at a random request. A lasting fault rarely lets a command reach its later requests.
+func (w *world) useCopy(ctx context.Context, kind bucket.Kind, rng *rand.Rand) {
 	l := &location{Bucket: w.location.Clone()}
+	outage := bucket.Fault{Kind: kind, Rate: 1, DownloadsOnly: true, Skip: rng.IntN(12), Count: pick(rng, 1, 5, 7, 7, 20)}
+	if rng.IntN(4) == 0 {
+		outage.DownloadsOnly, outage.Skip = false, rng.IntN(40)
+	}
+	w.log.Warn("a copy of the bucket fails", "how", fmt.Sprintf("%+v", outage))
+	heal, chain := l.Inject(outage), w.sourceFiles(l)
+	for i, f := range slices.Backward(chain) {
+		if isArchive(f) {
+			chain = chain[i:]
+			break
+		}
+	}
+	if rng.IntN(2) == 0 {
+		w.drill(ctx, l, drillOptions{name: pick(rng, chain[0], chain[len(chain)-1]).Name, verify: rng.IntN(3) == 0})
+		return
+	}
+	purged := w.purgeByHand(ctx, l, chain, rng)
+	heal()
+	w.drill(ctx, l, drillOptions{purged: purged})
+}
+
+// purgeByHand does the work of "hawser snapshot purge" on some files, and returns the agent that it has
+// chosen. Whether or not the purge succeeds, the files must still restore all other agents.
+func (w *world) purgeByHand(ctx context.Context, l *location, files []backupstore.File, rng *rand.Rand) hawser.AgentID {
 	var agent hawser.AgentID
 	turn := rng.IntN(minResidents)
 	purge := backupstore.Purge{Secrets: w.backups.keys.secrets(), Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
@@ -106,20 +137,13 @@ func (w *world) purgeByHand(ctx context.Context, fault bucket.Fault, rng *rand.R
 		}
 		return id == agent, nil
 	}}
-	files, first := w.sourceFiles(l), 0
-	for i, f := range files {
-		if isArchive(f) {
-			first = i
-		}
-	}
-	heal, place := l.Inject(fault), w.place(l.Bucket, operator, nil)
-	for _, f := range files[first:] {
+	place := w.place(l.Bucket, operator, nil)
+	for _, f := range files {
 		made, err := purge.In(ctx, place, f)
 		w.log.Info("purge by hand", "agent", agent, "name", f.Name, "now", made.Name, "error", err)
 		if w.checkNotDamaged(err); err != nil {
 			break
 		}
 	}
-	heal()
-	w.drill(ctx, l, drillOptions{purged: agent})
+	return agent
 }

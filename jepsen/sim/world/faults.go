@@ -63,14 +63,14 @@ var kinds = map[string]kind{
 	"hung-disk-leader": {targets: leader, do: (*injection).hungDisk},
 	"full-disk-one":    {targets: one, do: (*injection).fullDisk}, "full-disk-all": {targets: all, do: (*injection).fullDisk},
 	"sync-error-one": {targets: one, do: (*injection).syncError},
-	"flip-one":       {targets: one, do: (*injection).flip, needsService: true},
+	flipOne:          {targets: one, do: (*injection).flip, needsService: true},
 	"put-back-all":   {targets: all, do: (*injection).putBack, breaks: true},
 
 	"bucket-drop":     {targets: noNodes, do: harmBucket(bucket.Drop), needsBackups: true},
 	"bucket-cut":      {targets: noNodes, do: harmBucket(bucket.Cut), needsBackups: true},
 	"bucket-stall":    {targets: noNodes, do: harmBucket(bucket.Stall), needsBackups: true},
 	"bucket-throttle": {targets: noNodes, do: harmBucket(bucket.Throttle), needsBackups: true},
-	"bucket-stale":    {targets: noNodes, do: harmBucket(bucket.Stale), needsBackups: true},
+	staleListings:     {targets: noNodes, do: harmBucket(bucket.Stale), needsBackups: true},
 	LoseCluster:       {targets: noNodes, do: (*injection).hinderRestore, needsBackups: true},
 	rehearsal:         {targets: noNodes, do: (*injection).rehearse, needsBackups: true, needsService: true},
 	backupNow:         {targets: noNodes, do: (*injection).backUpByHand, needsBackups: true, needsService: true},
@@ -82,8 +82,11 @@ var kinds = map[string]kind{
 // bucket, while the bucket fails for the fault's duration.
 const LoseCluster = "lose-cluster"
 
-// These faults determine the settings of the backups.
-const rehearsal, backupNow, rotateKey, ownKeys = "rehearsal", "backup-now", "rotate-key", "own-keys"
+// These faults affect the settings or the checks of the backups.
+const (
+	rehearsal, backupNow, staleListings = "rehearsal", "backup-now", "bucket-stale"
+	rotateKey, ownKeys, flipOne         = "rotate-key", "own-keys", "flip-one"
+)
 
 // Kinds returns the sorted kinds of faults that random plans can include.
 func Kinds() []string {

@@ -17,7 +17,6 @@ import (
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
-	"github.com/hawserdb/hawser/jepsen/runner"
 	"github.com/hawserdb/hawser/jepsen/sim/bucket"
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 )
@@ -31,12 +30,16 @@ const (
 	forkVerdict      = "a fork is refused"
 )
 
+// nameError allows for the date in a file's name, which omits fractions of a second and which a purge
+// changes by a second.
+const nameError = 2 * time.Second
+
 // location is a bucket, with the counters of the checks that observe it.
 type location struct {
 	*bucket.Bucket
 
-	// failing passes a new fault to the operator. It holds one fault, and further faults are dropped.
-	failing chan bucket.Fault
+	// failing passes the kind of a new fault to the operator. It holds one kind, and drops further ones.
+	failing chan bucket.Kind
 	// archives counts the full archives that nodes have written.
 	archives atomic.Int64
 	// faults and removals count the starts of the bucket's faults, and the removed files. staleness counts
@@ -81,7 +84,7 @@ func (w *world) checkChange(c bucket.Change) {
 	w.count(intactVerdict, 1)
 	f, _ := backupstore.NewFile(c.Name, 0)
 	minAge, isCopy := keepBackups, func(other backupstore.File) bool {
-		return other.Cluster == f.Cluster && !other.IsIncrement() && other.At.Sub(f.At).Abs() <= 2*time.Second
+		return other.Cluster == f.Cluster && !other.IsIncrement() && other.At.Sub(f.At).Abs() <= nameError
 	}
 	if f.IsIncrement() { // an increment expires with its archive, which may be older
 		minAge, isCopy = keepBackups-2*archiveEvery, func(other backupstore.File) bool {
@@ -114,41 +117,55 @@ func (w *world) checkLogLine(line []byte) {
 	switch {
 	case !bytes.Contains(line, []byte("component=backup")):
 	case bytes.Contains(line, []byte(`msg="archive written"`)):
-		w.location.archives.Add(1)
-	case backupFile.Match(line) && damage.Match(line):
+		if !bytes.Contains(line, []byte(" at="+nodeName(size))) { // a rehearsal has its own schedule
+			w.location.archives.Add(1)
+		}
+	case backupFile.Match(line) && damage.Match(line) && !w.has(flipOne): // after a flipped bit, the damage may be the node's own
 		w.report(intactVerdict, fmt.Errorf("a node calls an intact file damaged: %.600s", line))
 	}
 }
 
-// checkArchiveCount checks that the nodes have kept to their schedule. A fault may cause one more archive,
-// and a rehearsal has its own schedule.
+// checkArchiveCount checks that the nodes have kept to their schedule. The start of a cluster and each
+// fault may cause a few more archives.
 func (w *world) checkArchiveCount(l life) {
-	written, allowed := w.location.archives.Load(), 2+int64(w.recorder.Now()/archiveEvery)
+	elapsed := w.recorder.Now()
+	written, allowed := w.location.archives.Load(), 3+int64(elapsed/archiveEvery)
+	if w.has(ownKeys) { // a node's key counts as new again when its last archive has expired
+		allowed += size * (1 + int64(elapsed/keepBackups))
+	}
 	for _, f := range (period{l.restore.from, l.work.to}).faults(w.Plan) {
-		if allowed++; f.Kind == rehearsal {
-			allowed += int64(f.For / archiveEvery)
+		switch allowed++; f.Kind {
+		case rehearsal, rotateKey:
+			allowed++
+		case staleListings: // no node may see the archives that the others write
+			allowed += size + int64(f.For/time.Second)
 		}
 	}
 	w.log.Info("full archives", "written", written, "allowed", allowed)
 	if w.count(countVerdict, 1); written > allowed {
-		w.report(countVerdict, fmt.Errorf("the nodes have written %d full archives in %s; one is due every %s", written, w.recorder.Now().Round(time.Second), archiveEvery))
+		w.report(countVerdict, fmt.Errorf("the nodes have written %d full archives in %s; one is due every %s", written, elapsed.Round(time.Second), archiveEvery))
 	}
 }
 
 // checkLocation checks the location at the end of the run, when all faults are over. The backups must
 // catch up, a restore must succeed, and the nodes must report a fork.
 func (w *world) checkLocation(ctx context.Context) error {
+	for !w.location.IsHealthy() { // the bucket ends each stalled request that its client does not end
+		time.Sleep(time.Second)
+	}
 	if _, err := w.awaitBackup(ctx); err != nil {
 		return err
 	}
-	w.drill(ctx, &location{Bucket: w.location.Clone()}, drillOptions{})
+	still := &location{Bucket: w.location.Clone()}
+	w.drill(ctx, still, drillOptions{})
+	if err := w.checkLeftOut(ctx, still, w.place(still.Bucket, operator, nil), w.sourceFiles(still)[0]); err != nil {
+		w.report(succeedsVerdict, err)
+	}
 	w.backups.mu.Lock()
 	isForked := w.backups.isForked
 	w.backups.mu.Unlock()
 	if err := w.checkForkCondition(ctx, isForked); err != nil {
 		w.report(forkVerdict, err)
-	}
-	for !w.location.IsHealthy() && async.Sleep(ctx, time.Second) { // the bucket ends each stalled request in time
 	}
 	return nil
 }
@@ -159,18 +176,20 @@ func (w *world) checkForkCondition(ctx context.Context, isForked bool) error {
 	if !isForked && w.has(rehearsal) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime+catchUpTime)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
 	w.count(forkVerdict, 1)
-	return retry(ctx, func(ctx context.Context) error {
-		status, err := w.backups.resident.conn.Cluster().Status(ctx)
+	for {
+		status, err := w.backups.resident.conn.Cluster().Status(context.WithoutCancel(ctx))
 		i := slices.IndexFunc(status.Conditions, func(c client.Condition) bool { return c.Name == "backup-forked" })
 		switch {
 		case err != nil || isForked == (i >= 0):
 			return err
+		case async.Sleep(ctx, time.Second):
 		case isForked:
 			return errors.New("a rehearsal has written into the location, but the cluster does not raise backup-forked")
+		default:
+			return fmt.Errorf("the cluster raises backup-forked without a fork: %s", status.Conditions[i].Text)
 		}
-		return fmt.Errorf("the cluster raises backup-forked without a fork: %s", status.Conditions[i].Text)
-	})
+	}
 }

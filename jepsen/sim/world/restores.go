@@ -59,7 +59,7 @@ func (w *world) recoverFromLoss(ctx context.Context, during period) error {
 	defer cancel()
 	var restored snapshot.Header
 	for async.Sleep(restoring, 200*time.Millisecond) {
-		if restored, err = w.restoreInto(restoring, conn); err == nil {
+		if restored, err = w.restoreInto(restoring, conn); err == nil || isDamage(err) {
 			break
 		}
 	}
@@ -129,9 +129,13 @@ func (w *world) withBackup(ctx context.Context, l *location, q backupstore.Query
 	return errors.Join(use(chain.Archive), chain.Close())
 }
 
+func isDamage(err error) bool {
+	return errors.Is(err, hawser.ErrCorrupt) || errors.Is(err, encryption.ErrDamaged) || errors.Is(err, backupclient.ErrDamaged)
+}
+
 // checkNotDamaged checks that err, which may be nil, calls no file damaged.
 func (w *world) checkNotDamaged(err error) {
-	if errors.Is(err, hawser.ErrCorrupt) || errors.Is(err, encryption.ErrDamaged) || errors.Is(err, backupclient.ErrDamaged) {
+	if isDamage(err) {
 		w.report(intactVerdict, fmt.Errorf("the operator's command calls an intact backup damaged: %w", err))
 	}
 }
@@ -165,11 +169,12 @@ func (w *world) choose(ctx context.Context, l *location, place backupstore.Place
 	_, isFork := errors.AsType[*backupstore.ForkError](err)
 	if (err == nil || isFork) && weather().isStill && q.Until.IsZero() {
 		w.count(forkVerdict, 1)
-		if wrong := w.checkHistory(files, q, c, err); wrong != nil {
+		if wrong := w.checkHistory(ctx, place, files, q, c, err); wrong != nil {
 			w.report(forkVerdict, wrong)
 		}
 	}
-	if isFork || err == nil && c.Cluster != source {
+	// A rehearsal that is rightly chosen has no backup from before its start.
+	if isFork || err == nil && c.Cluster != source || err != nil && !q.Until.IsZero() && w.has(rehearsal) {
 		q.Cluster = source
 		c, err = backupstore.Choose(ctx, place, q)
 	}
@@ -177,7 +182,7 @@ func (w *world) choose(ctx context.Context, l *location, place backupstore.Place
 		return c.File, err
 	}
 	end := c.Header.Position
-	later := slices.IndexFunc(files, func(f backupstore.File) bool { return f.Cluster == source && f.To > end.Offset })
+	later := slices.IndexFunc(files, func(f backupstore.File) bool { return f.Cluster == source && f.To > end.Offset && f.At.After(c.At) })
 	switch {
 	case c.Unreadable != nil:
 	case !q.Until.IsZero() && time.Unix(0, end.Time).After(q.Until):
@@ -190,22 +195,23 @@ func (w *world) choose(ctx context.Context, l *location, place backupstore.Place
 
 // checkHistory checks the result c or fork of choosing a backup among files, without naming a cluster.
 // A rehearsal is the right choice only as long as the source cluster has written nothing after it.
-func (w *world) checkHistory(files []backupstore.File, q backupstore.Query, c backupstore.Choice, fork error) error {
+func (w *world) checkHistory(ctx context.Context, place backupstore.Place, files []backupstore.File, q backupstore.Query, c backupstore.Choice, fork error) error {
 	source := shortID(w.backups.source)
 	rehearsed := slices.IndexFunc(files, func(f backupstore.File) bool {
 		return w.backups.logOf(f.Cluster) == nil && f.Cluster != shortID(q.Except)
 	})
-	first := slices.IndexFunc(files, func(f backupstore.File) bool { return f.Cluster == c.Cluster })
+	oldest := slices.IndexFunc(files, func(f backupstore.File) bool { return f.Cluster == c.Cluster })
 	switch {
 	case fork != nil && !w.has(rehearsal):
 		return fmt.Errorf("there was no rehearsal: %w", fork)
-	case fork != nil:
 	case c.Cluster == source && rehearsed >= 0:
 		return fmt.Errorf("%s was chosen without a warning, although a rehearsal has written %s", c.Name, files[rehearsed].Name)
-	case c.Cluster != source && first >= 0 && slices.ContainsFunc(files, func(f backupstore.File) bool {
-		return f.Cluster == source && f.At.Sub(files[first].At) > 2*time.Second
-	}):
-		return fmt.Errorf("%s was chosen, although cluster %s has written backups since %s", c.Name, source, files[first].Name)
+	case fork != nil || c.Cluster == source || oldest < 0:
+		return nil
+	}
+	first, err := backupstore.Describe(ctx, place, files[oldest], q.Secrets)
+	if err == nil && slices.ContainsFunc(files, func(f backupstore.File) bool { return f.Cluster == source && f.At.Sub(first.Time()) > nameError }) {
+		return fmt.Errorf("%s was chosen, although cluster %s has written backups since %s", c.Name, source, first.Name)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (s *simulation) newWorld(ctx context.Context, number uint64, stored *bucket
 	w.net.Now = goruntime.Now
 	w.log = w.logger(os.Stderr)
 	if stored != nil {
-		w.location = &location{Bucket: stored, failing: make(chan bucket.Fault, 1)}
+		w.location = &location{Bucket: stored, failing: make(chan bucket.Kind, 1)}
 	}
 	s.current.Store(w)
 	return w, w.start(ctx)
