@@ -119,9 +119,12 @@ func (x *exporter) inbox(ctx context.Context, old *storedInbox, value []byte) er
 		return err
 	}
 	id := box.item.ID
-	if x.isPurged(id) {
+	if x.isPurged(id) || x.emptied[id] && box.old != nil {
 		x.raiseInboxFloor(box.item)
 		return nil
+	}
+	if x.emptied[id] {
+		old = &storedInbox{}
 	}
 	lower, upper := MessageKey(id, 0), append(MessageKey(id, math.MaxUint64), 0)
 	if value, _, err = x.store.db.Get(DiscardedKey(id)); err != nil {

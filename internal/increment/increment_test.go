@@ -32,8 +32,13 @@ var header = increment.Header{
 
 func encode(t testing.TB, fill func(*increment.Writer) error) []byte {
 	t.Helper()
+	return encodeWith(t, header, fill)
+}
+
+func encodeWith(t testing.TB, h increment.Header, fill func(*increment.Writer) error) []byte {
+	t.Helper()
 	var file bytes.Buffer
-	w, err := increment.NewWriter(&file, header)
+	w, err := increment.NewWriter(&file, h)
 	if err := errors.Join(err, fill(w), w.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +88,8 @@ func restore(t *testing.T, file []byte) (*snapshot.Archive, error) {
 	return restoreOn(t, archiveOf(t, baseHeader), file)
 }
 
-// restoreOn applies an increment to the archive full, and returns the resulting archive.
-func restoreOn(t *testing.T, full, file []byte) (*snapshot.Archive, error) {
+// restoreOn applies increments to the archive full, and returns the resulting archive.
+func restoreOn(t *testing.T, full []byte, files ...[]byte) (*snapshot.Archive, error) {
 	t.Helper()
 	var out bytes.Buffer
 	base, openErr := snapshot.Open(bytes.NewReader(full), int64(len(full)))
@@ -94,12 +99,14 @@ func restoreOn(t *testing.T, full, file []byte) (*snapshot.Archive, error) {
 	}
 	defer db.Discard()
 	replay := increment.NewReplay(db, base, increment.Selection{})
-	r, err := increment.NewReader(bytes.NewReader(file))
-	if err == nil {
-		err = replay.Apply(t.Context(), r)
-	}
-	if err != nil {
-		return nil, err
+	for _, file := range files {
+		r, err := increment.NewReader(bytes.NewReader(file))
+		if err == nil {
+			err = replay.Apply(t.Context(), r)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	result, err := replay.Export(t.Context(), &out)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -46,6 +47,11 @@ type Replay struct {
 	// purged contains the purgedKey of each agent that a purge has removed from some file of the
 	// chain. The remaining data of such an agent is incomplete, so the result omits it.
 	purged map[string]bool
+	// A purge also removes the records of consumed messages, so an agent that returns after a purge must
+	// not get its earlier inbox back. stale contains the purgedKey of each agent that a purge has removed
+	// from an increment, until the agent's next record. emptied contains the agents that had such a record.
+	stale   map[string]bool
+	emptied map[hawser.AgentID]bool
 }
 
 // NewReplay returns a Replay that starts with the selected part of the archive full. It stores the records
@@ -54,6 +60,7 @@ func NewReplay(db *engine.DB, full *snapshot.Archive, s Selection) *Replay {
 	return &Replay{
 		base: base{Archive: full, cursor: full.NewCursor()}, store: store{db: db}, selection: s, header: full.Header(),
 		floors: map[string]snapshot.Floor{}, inboxFloors: map[string]uint64{}, purged: map[string]bool{},
+		stale: map[string]bool{}, emptied: map[hawser.AgentID]bool{},
 	}
 }
 
@@ -81,9 +88,14 @@ func (r *Replay) Apply(ctx context.Context, in *Reader) error {
 
 // apply applies one record. complete contains the agents whose whole history is in the increment.
 func (r *Replay) apply(rec Record, complete map[hawser.AgentID]bool) error {
+	for _, id := range rec.Users {
+		if err := r.emptyStaleInbox(id); err != nil {
+			return err
+		}
+	}
 	switch kind := rec.Key[0]; {
 	case kind == kindPurged:
-		r.purged[string(rec.Key)] = true
+		r.purged[string(rec.Key)], r.stale[string(rec.Key)] = true, true
 		return nil
 	case kind == kindAccess:
 		r.header.AccessWithheld = false
@@ -114,6 +126,29 @@ func (r *Replay) apply(rec Record, complete map[hawser.AgentID]bool) error {
 		}
 	}
 	return r.store.set(rec.Key, rec.Value)
+}
+
+// emptyStaleInbox discards an agent's inbox if a purge has removed the agent from an earlier increment,
+// and no record of the agent has followed yet.
+func (r *Replay) emptyStaleInbox(id hawser.AgentID) error {
+	if len(r.stale) == 0 || !r.stale[string(purgedKey(id))] {
+		return nil
+	}
+	delete(r.stale, string(purgedKey(id)))
+	r.emptied[id] = true
+	value, _, err := r.store.db.Get(InboxKey(id))
+	if err != nil {
+		return err
+	}
+	if len(value) > 0 {
+		box, err := parseItem[*snapshot.Inbox](value)
+		if err != nil {
+			return err
+		}
+		r.raiseInboxFloor(box)
+	}
+	r.store.pending().DeleteRange(MessageKey(id, 0), append(MessageKey(id, math.MaxUint64), 0))
+	return r.store.forget(InboxKey(id))
 }
 
 // checkKnown handles an agent whose history an increment continues. If the current state lacks the agent,

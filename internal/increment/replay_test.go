@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -140,5 +141,57 @@ func TestReplay_KeepsTransactionsByNamespace(t *testing.T) {
 	}
 	if want := archiveOf(t, header.Archive(), items...); a.SHA256() != sha256.Sum256(want[:len(want)-trailerSize]) {
 		t.Error("the result differs from a full archive")
+	}
+}
+
+// Claim: if a purge has rewritten only the increment in which an agent consumed its messages, a later agent
+// of that name gets none of those messages, and their numbers are not used again.
+func TestReplay_PurgeRevivesNoMessage(t *testing.T) {
+	id := hawser.AgentID{Namespace: "default", Name: "z"}
+	users := []hawser.AgentID{id}
+	message := func(number uint64) *snapshot.Message {
+		return &snapshot.Message{Message: hawser.Message{Agent: id, Number: number, SentAt: time.Unix(1, 0), From: hawser.VersionRef{Agent: id, Number: 1}}}
+	}
+	send := func(w *increment.Writer, number uint64) error {
+		return errors.Join(w.Put(increment.MessageKey(id, number), users, message(number)), w.Put(increment.InboxKey(id), users, &snapshot.Inbox{ID: id, Last: number}))
+	}
+	nth := func(n uint64, fill func(*increment.Writer) error) []byte {
+		h := header
+		h.To.Offset += n
+		return encodeWith(t, h, fill)
+	}
+	consumed, err := increment.NewReader(bytes.NewReader(nth(1, func(w *increment.Writer) error {
+		return errors.Join(w.Put(increment.MessageKey(id, 1), users), w.Put(increment.MessageKey(id, 2), users))
+	})))
+	var purged bytes.Buffer
+	if err != nil || increment.Without(&purged, consumed, func(hawser.AgentID) bool { return true }) != nil {
+		t.Fatal("cannot purge the increment: ", err)
+	}
+	base := archiveOf(t, baseHeader, append(agentWith("z", 5), message(1), &snapshot.Inbox{ID: id, Last: 1})...)
+	for hasNewMessage, want := range map[bool]string{false: "[inbox  2]", true: "[message 3 inbox z 3 inbox  2]"} {
+		a, err := restoreOn(t, base, nth(0, func(w *increment.Writer) error { return send(w, 2) }), purged.Bytes(), nth(2, func(w *increment.Writer) (err error) {
+			if hasNewMessage {
+				err = send(w, 3)
+			}
+			return errors.Join(err, w.Put(increment.CompleteKey(id), users), w.Put(increment.AgentKey(id), users, &snapshot.Agent{ID: id, Head: 2, Floor: 2, Deleted: 1}))
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for encoded, err := range a.Encoded() {
+			if err != nil {
+				t.Fatal(err)
+			}
+			switch item, _ := snapshot.ParseItem(encoded); item := item.(type) {
+			case *snapshot.Message:
+				got = append(got, fmt.Sprint("message ", item.Number))
+			case *snapshot.Inbox:
+				got = append(got, fmt.Sprint("inbox ", item.ID.Name, " ", item.Last))
+			}
+		}
+		if fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
 	}
 }

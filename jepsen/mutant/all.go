@@ -349,6 +349,11 @@ func All() []Mutant {
 			File: "internal/backupstore/chain_space.go", Change: []string{"if need() <= free {", "if true {"},
 		},
 		{
+			Name: "purge-revives-messages", Defect: "a chain that a purge has partly rewritten restores messages that were consumed",
+			Test: "TestReplay_PurgeRevivesNoMessage",
+			File: "internal/increment/replay.go", Change: []string{"r.stale[string(rec.Key)] = true, true", "r.stale[string(rec.Key)] = true, false"},
+		},
+		{
 			Name: "limit-shared-by-tenants", Defect: "a token for one prefix can hold the limit of another prefix, and change its rate",
 			Test: "TestQueues_TenantCannotUseAnotherLimit", Package: "cluster",
 			File: "cluster/authz/queue.go", Change: []string{`if scope == "" || queue.IsInScope(s.Labels, scope) {`, "if true {"},
