@@ -51,6 +51,8 @@ type Change struct {
 	Client, Name string
 	// Data is the content of a stored object, or nil for a removed object.
 	Data []byte
+	// Existed is true if the change has removed or replaced an object.
+	Existed bool
 	// Names lists the objects after the change, sorted.
 	Names []string
 }
@@ -131,7 +133,7 @@ func (b *Bucket) serve(client string, r *http.Request, body []byte) reply {
 	after := b.objects[key]
 	b.mu.Unlock()
 	if after.etag != before.etag && b.cfg.OnChange != nil {
-		b.cfg.OnChange(Change{Client: client, Name: key, Data: after.data, Names: b.Names()})
+		b.cfg.OnChange(Change{Client: client, Name: key, Data: after.data, Existed: before.etag != "", Names: b.Names()})
 	}
 	return answer
 }

@@ -42,15 +42,15 @@ type location struct {
 	failing chan bucket.Kind
 	// archives counts the full archives that nodes have written.
 	archives atomic.Int64
-	// faults and removals count the starts of the bucket's faults, and the removed files. staleness counts
-	// the starts and ends of stale listings, and stale counts those that are active.
+	// faults and removals count the starts of the bucket's faults, and the removed or replaced files.
+	// staleness counts the starts and ends of stale listings, and stale counts those that are active.
 	faults, removals, staleness, stale atomic.Int64
 }
 
 // weather describes the bucket during a read.
 type weather struct {
-	// isHealthy is true if no request may have failed. isStill is true if no file was removed, and no
-	// listing may have been stale.
+	// isHealthy is true if no request may have failed. isStill is true if no file was removed or
+	// replaced, and no listing may have been stale.
 	isHealthy, isStill bool
 }
 
@@ -76,11 +76,13 @@ func parseNames(names []string) (files []backupstore.File) {
 // checkChange checks a new or removed file. No fault damages a file, so a file may be removed only if it
 // has expired, or if a purge has written a copy.
 func (w *world) checkChange(c bucket.Change) {
+	if c.Existed { // two writers that begin in the same second use the same name
+		w.location.removals.Add(1)
+	}
 	if c.Data != nil {
 		w.checkEncrypted(c)
 		return
 	}
-	w.location.removals.Add(1)
 	w.count(intactVerdict, 1)
 	f, _ := backupstore.NewFile(c.Name, 0)
 	minAge, isCopy := keepBackups, func(other backupstore.File) bool {
