@@ -122,7 +122,8 @@ type ImportStart struct {
 	// Work is set if the items include the agents' pending work.
 	Work bool
 	// Hold leaves the import unfinished, so that the caller can check it with [OfImport] before the
-	// cluster serves clients. To complete the import, call Import again without Hold and without items.
+	// cluster serves clients. To complete the import, call Import again without Hold, and with only the
+	// tokens and rules as its items.
 	Hold bool
 }
 

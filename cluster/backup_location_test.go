@@ -233,6 +233,32 @@ func (unreadable) Open(context.Context, string) (backupstore.Content, error) {
 	return nil, errors.New("connection reset")
 }
 
+// unreadableFirst is a directory whose first archive cannot be opened.
+type unreadableFirst struct{ backupstore.Directory }
+
+func (d unreadableFirst) Open(ctx context.Context, name string) (backupstore.Content, error) {
+	if archives, _, err := backupstore.List(ctx, d.Directory, ""); err != nil || archives[len(archives)-1].Name == name {
+		return nil, errors.New("input/output error")
+	}
+	return d.Directory.Open(ctx, name)
+}
+
+// Claim: an archive that can never be read does not stop the backups of a node with a key.
+func TestBackup_ContinuesAfterUnreadableArchive(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		b, key := &backedUp{t: t, place: backupstore.Directory(t.TempDir())}, filepath.Join(t.TempDir(), "key")
+		newKey(t, key)
+		b.Cluster = simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			cfg.Backup = cluster.Backup{To: unreadableFirst{b.place}, Every: 20 * time.Second, EncryptionKeyFile: key}
+		})
+		b.saveFor(50 * time.Second)
+		if l := b.list(); len(l.Archives) != 3 {
+			t.Errorf("%+v", l)
+		}
+	})
+}
+
 // Claim: a node keeps a new archive that it cannot read back because of the network.
 func TestBackup_KeepsArchiveAfterFailedRead(t *testing.T) {
 	testutil.Medium(t)

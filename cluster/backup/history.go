@@ -5,9 +5,7 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 
 	"github.com/hawserdb/hawser/internal/backupstore"
@@ -23,15 +21,13 @@ func (s *Schedule) checkHistory(ctx context.Context, l listing) error {
 		if err != nil {
 			return err
 		}
-		if lines, err = backupstore.ReadLines(ctx, s.cfg.To, l.all, secrets); errors.Is(err, fs.ErrNotExist) {
-			return nil // a purge has renamed a file, so check again at the next poll
-		} else if err != nil {
-			return err
-		}
+		lines = backupstore.ReadLines(ctx, s.cfg.To, l.all, secrets)
 	}
 	text := ""
 	if conflict := lines.Conflict(cluster); conflict != nil {
 		text = fmt.Sprintf("%s: %v", s.cfg.To, conflict)
+	} else if lines.Failure() != nil {
+		text = s.Status().Forked // the unread file may show the fork, so keep the last result
 	}
 	if next, ok := lines.Successor(cluster); ok && next.First.Name != s.answered { // answer each file once, because a wrong clock may date it after every answer
 		s.answered = next.First.Name

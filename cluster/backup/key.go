@@ -16,6 +16,10 @@ import (
 // first. It still writes if they fail, because a backup with an old key is better than none.
 const replacedKeyDelay = 3
 
+// maxKeyDoubts is the number of polls in a row that fail because the key of an archive cannot be read.
+// Later polls rely on the other archives, because one unreadable file must not stop all backups.
+const maxKeyDoubts = 2
+
 // KeyChanged makes the schedule compare the node's key with the location's key without waiting for the
 // next archive. It does nothing for a nil Schedule.
 func (s *Schedule) KeyChanged() {
@@ -28,7 +32,7 @@ func (s *Schedule) KeyChanged() {
 // refreshKey compares the node's key with the location's key if either may have changed. It avoids
 // reading the node's key otherwise, because that may run a command.
 func (s *Schedule) refreshKey(ctx context.Context, l listing) error {
-	if !s.isKeyStale.Swap(false) && s.key.Match == backupstore.KeySame && s.key.Archive.Name == l.newest().Name {
+	if !s.isKeyStale.Swap(false) && s.key.Err() == nil && s.key.Doubt == nil && s.key.Archive.Name == l.newest().Name {
 		return nil
 	}
 	secrets, err := s.cfg.Secrets(ctx)
@@ -45,9 +49,11 @@ func (s *Schedule) refreshKey(ctx context.Context, l listing) error {
 // archive due. A replaced key does not, or nodes with different keys would replace each other's
 // archives without end.
 func (s *Schedule) checkKey(ctx context.Context, l listing, secrets encryption.Secrets) error {
-	c, err := backupstore.CheckKey(ctx, s.cfg.To, l.all, s.cfg.Cluster(), l.now, secrets)
-	if err != nil {
-		return err
+	c := backupstore.CheckKey(ctx, s.cfg.To, l.all, s.cfg.Cluster(), l.now, secrets)
+	if c.Doubt == nil {
+		s.keyDoubts = 0
+	} else if s.keyDoubts++; s.keyDoubts <= maxKeyDoubts || ctx.Err() != nil {
+		return c.Doubt
 	}
 	s.key = c
 	text := ""

@@ -116,8 +116,9 @@ type Schedule struct {
 	uploads, incrementUploads uploads
 	round                     purgeRound
 	// key is the last comparison of the node's key with the location's key. isKeyStale is set if the
-	// node's key may have changed since.
+	// node's key may have changed since. keyDoubts counts the comparisons in a row that had a doubt.
 	key        backupstore.KeyCheck
+	keyDoubts  int
 	isKeyStale atomic.Bool
 	// answered is the first file of the last cluster that has claimed to replace this cluster.
 	answered string

@@ -129,7 +129,7 @@ var conditions = []rule{
 	{condition.Kind{
 		Name:    "backup-key",
 		Help:    "A node does not have the key of the newest archive.",
-		Follows: "The node writes no increments. Without any key, it writes no archives either.",
+		Follows: "The node cannot continue the backups, or writes archives with another key. Without any key, it writes nothing.",
 		Do:      "hawser backup list --backup-to PLACE   # shows the key; give it to every node",
 		More:    "reference/backup.md#one-key",
 	}, false, backupKey},

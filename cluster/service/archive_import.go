@@ -89,11 +89,12 @@ func (r *importer) restore(ctx context.Context, all [][]byte) error {
 
 // end completes the import, unless the caller wants to check it first.
 func (r *importer) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.ImportResponse, error) {
-	if err := r.b.restoreAccess(ctx, r.access); err != nil {
-		return nil, notExecutedError(err)
-	}
+	// Add no tokens while the import is held, because an abort would not remove them.
 	if info := r.b.Machine.Info(); end.GetHold() && info.Importing {
 		return &hawserv1.ImportResponse{Header: r.b.header(info, info.Revision), Agents: end.GetAgents(), Versions: end.GetVersions(), Held: true}, nil
+	}
+	if err := r.b.restoreAccess(ctx, r.access); err != nil {
+		return nil, notExecutedError(err)
 	}
 	result, err := r.b.submitWithRetry(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
 	switch {

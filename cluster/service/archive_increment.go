@@ -36,6 +36,11 @@ func (b *Backend) exportIncrement(
 	if changes == nil || isAccessWithheld && changes.HasAccess() {
 		return false, nil
 	}
+	if !isAccessWithheld { // the chain may begin with an archive that lacks the tokens
+		if err := changes.AddAccess(); err != nil {
+			return false, notExecutedError(err)
+		}
+	}
 	header := b.headerOf(view)
 	if err := stream.Send(&hawserv1.ExportResponse{Header: header, Work: true, Incremental: true, Position: changes.To.Bytes()}); err != nil {
 		return true, err

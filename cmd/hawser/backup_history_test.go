@@ -47,7 +47,7 @@ func TestRestore_ReportsWhatItLeavesOut(t *testing.T) {
 	if !view.StateTime.After(c.times[0]) || view.StateTime.After(c.times[1]) || view.LaterBackups != 2 || !view.Compared {
 		t.Errorf("%+v is not between %v and %v", view, c.times[0], c.times[1])
 	}
-	c.prints([]string{"snapshot", "restore", c.files[1]}, "not checked")
+	c.prints([]string{"snapshot", "restore", c.files[1]}, "already restored", "no data was changed")
 }
 
 // Claim: a restore and its dry run count what retention removes after its pause.
@@ -74,6 +74,7 @@ func TestRestore_ForkedHistory(t *testing.T) {
 	c.prints(restore, "checked: the cluster's data equals "+c.files[3])
 	c.run("backup", "now")
 	c.prints(restore, filepath.Base(c.files[3]))
+	c.fails([]string{"snapshot", "restore", c.dir, "--until", time.Now().Add(time.Minute).Format(time.RFC3339)}, "the cluster is in use")
 	saved := filepath.Join(t.TempDir(), "copy.hawser")
 	c.run("snapshot", "save", saved, "--all-namespaces")
 	c.prints([]string{"snapshot", "diff", c.dir, saved}, "both sides come from the same cluster")
@@ -164,4 +165,25 @@ func TestBackup_OneScope(t *testing.T) {
 	delete(c.env, "HAWSER_TOKEN_FILE")
 	c.env["HAWSER_ENDPOINTS"] = startAtMaxLevel(t).Endpoint(0)
 	c.prints([]string{"snapshot", "restore", own}, "open to everyone", "not included: tokens and access rules")
+}
+
+// Claim: a purge changes no file's key, and does not encrypt an unencrypted location.
+func TestPurge_KeepsKeys(t *testing.T) {
+	t.Parallel()
+	c := newManualChain(t)
+	both, plain := filepath.Join(t.TempDir(), "both"), t.TempDir()
+	c.run("secret", "generate", "-f", both)
+	old := c.env["HAWSER_ENCRYPTION_KEY_FILE"]
+	first, err := os.ReadFile(both)
+	cmdtest.NoError(t, err)
+	second, err := os.ReadFile(old)
+	cmdtest.NoError(t, errors.Join(err, os.WriteFile(both, slices.Concat(first, []byte("\n"), second), 0o600)))
+	c.run("snapshot", "purge", c.dir, "crew/a", "--encryption-key-file", both)
+	c.run("snapshot", "verify", c.dir)
+
+	delete(c.env, "HAWSER_ENCRYPTION_KEY_FILE")
+	file := decode[snapshotcmd.SavedView](t, c.run("backup", "now", "--backup-to", plain, "-o", "json")).File
+	c.run("snapshot", "purge", file, "other-v1", "--encryption-key-file", old)
+	c.run("snapshot", "purge", plain, "crew/a", "--encryption-key-file", old)
+	c.run("snapshot", "verify", plain)
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -67,9 +66,7 @@ func Backup(ctx context.Context, conn *client.Client, place backupstore.Place, o
 	if err := b.checkKey(ctx, status.BackupEvery != 0); err != nil {
 		return Saved{}, fmt.Errorf("no backup was written to %s: %w", place, err)
 	}
-	if err := b.noteFork(ctx); err != nil {
-		return Saved{}, err
-	}
+	b.noteFork(ctx)
 	if o.Incremental {
 		if saved, err := b.increment(ctx); err != nil || saved.File.Name != "" {
 			return saved, err
@@ -82,10 +79,10 @@ func Backup(ctx context.Context, conn *client.Client, place backupstore.Place, o
 // only if the caller also has the previous key. If the nodes write backups, only they can begin to
 // encrypt, because nodes without a key write nothing beside an encrypted archive.
 func (b *backup) checkKey(ctx context.Context, isScheduled bool) error {
-	c, err := backupstore.CheckKey(ctx, b.place, b.listing, b.cluster, b.now, b.Secrets)
+	c := backupstore.CheckKey(ctx, b.place, b.listing, b.cluster, b.now, b.Secrets)
 	switch {
-	case err != nil:
-		return err
+	case c.Doubt != nil && (c.Own == "" || c.Archive.Name == ""):
+		return fmt.Errorf("%w; try again, or move the file elsewhere if it stays unreadable", c.Doubt)
 	case c.Match == backupstore.KeySame, c.Match == backupstore.KeyMissing:
 		return c.Err()
 	case c.Archive.Cluster != b.cluster:
@@ -99,15 +96,13 @@ func (b *backup) checkKey(ctx context.Context, isScheduled bool) error {
 }
 
 // noteFork warns if the location's history has forked, or forks with this backup.
-func (b *backup) noteFork(ctx context.Context) error {
-	lines, err := backupstore.ReadLines(ctx, b.place, b.listing, b.Secrets)
-	if errors.Is(err, fs.ErrNotExist) { // a purge has renamed a file; the nodes and every reader check again
-		return nil
-	}
+func (b *backup) noteFork(ctx context.Context) {
+	lines := backupstore.ReadLines(ctx, b.place, b.listing, b.Secrets)
 	if conflict := lines.Conflict(b.cluster); conflict != nil {
-		b.notef("%s: %v; a restore must name one of the clusters", b.place, conflict)
+		b.notef("%s: %v; a restore must name one of them", b.place, conflict)
+	} else if err := lines.Failure(); err != nil && len(lines) > 1 {
+		b.notef("cannot check whether the history has forked: %v", err)
 	}
-	return err
 }
 
 // archive writes a full archive.

@@ -7,9 +7,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -26,12 +24,8 @@ func (o Options) compare(ctx context.Context, conn Exporter, a *snapshot.Archive
 	defer timer.Stop()
 	progress := o.begin("comparing")
 	defer progress.Clear()
-	stored := newTally(snapshot.Access{})
-	var now time.Time
-	err := conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
-		now = s.Time
-		return nil
-	}, func(items [][]byte) error {
+	stored := newTally()
+	err := conn.ExportAll(ctx, "", "", func(client.ExportStart) error { return nil }, func(items [][]byte) error {
 		timer.Reset()
 		for _, item := range items {
 			if err := stored.add(item); err != nil {
@@ -40,11 +34,11 @@ func (o Options) compare(ctx context.Context, conn Exporter, a *snapshot.Archive
 		}
 		stored.show(progress, a)
 		return nil
-	}, client.WithAccess(), client.OfImport(a.SHA256()))
+	}, client.OfImport(a.SHA256()))
 	if err != nil {
 		return fmt.Errorf("read the restored data back: %w", stall.Wrap(ctx, err))
 	}
-	if differences := sent.differences(stored, now); len(differences) > 0 {
+	if differences := sent.differences(stored); len(differences) > 0 {
 		return fmt.Errorf("the restored data differs from the archive: %s", strings.Join(differences, ", "))
 	}
 	return nil
@@ -73,7 +67,6 @@ var kindNames = [kindCount]string{"retention policies", "floors", "agents", "ver
 type tally struct {
 	// counts holds the number of items of each kind, and sums the sum of their hashes.
 	counts, sums [kindCount]uint64
-	access       snapshot.Access
 	bytes        int64
 
 	// agent and content are the hashes of the last Agent and Content item, to which later items belong.
@@ -85,8 +78,8 @@ type tally struct {
 	encoded []byte
 }
 
-func newTally(access snapshot.Access) *tally {
-	return &tally{access: access, shared: map[uint64]bool{}, floors: map[string]uint64{}}
+func newTally() *tally {
+	return &tally{shared: map[uint64]bool{}, floors: map[string]uint64{}}
 }
 
 // add adds an encoded item. It omits the fields that a restore changes by design.
@@ -130,10 +123,8 @@ func (t *tally) add(encoded []byte) error {
 		t.count(kindTransactions, 0, item)
 	case *snapshot.Cut:
 		t.count(kindCuts, 0, item)
-	default:
-		_, err = t.access.Add(item)
 	}
-	return err
+	return nil
 }
 
 func (t *tally) addAgent(a *snapshot.Agent) {
@@ -172,27 +163,12 @@ func (t *tally) show(p Progress, a *snapshot.Archive) {
 	p.Show(int64(t.counts[kindAgents]), int64(a.Summary().Agents+a.Summary().Deleted), t.bytes) //nolint:gosec // a number of agents fits in an int64
 }
 
-// differences describes how the items in stored differ from those in t. The cluster may have tokens and
-// rules of its own, and it skips the tokens that have expired by now.
-func (t *tally) differences(stored *tally, now time.Time) (found []string) {
+// differences describes how the items in stored differ from those in t.
+func (t *tally) differences(stored *tally) (found []string) {
 	for k, name := range kindNames {
 		if t.counts[k] != stored.counts[k] || t.sums[k] != stored.sums[k] {
 			found = append(found, fmt.Sprintf("%s (%d items in the archive, %d in the cluster)", name, t.counts[k], stored.counts[k]))
 		}
-	}
-	if slices.ContainsFunc(t.access.Tokens, func(want snapshot.Token) bool {
-		isExpired := want.Expires != 0 && want.Expires <= now.UnixNano()
-		return !isExpired && !slices.ContainsFunc(stored.access.Tokens, func(got snapshot.Token) bool { return got.ID == want.ID || got.SHA256 == want.SHA256 })
-	}) {
-		found = append(found, "tokens")
-	}
-	if slices.ContainsFunc(t.access.Rules, func(want snapshot.Rule) bool {
-		return !slices.ContainsFunc(stored.access.Rules, func(got snapshot.Rule) bool {
-			got.Role = want.Role // the cluster's own rule for the same agents wins
-			return got == want
-		})
-	}) {
-		found = append(found, "rules")
 	}
 	return found
 }

@@ -4,11 +4,13 @@
 package backupclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -40,6 +42,8 @@ type Restored struct {
 	// IsCompared is set if the cluster's data was compared with the archive. It is not set after a dry
 	// run, if an earlier call has completed the restore, or if the leader runs a release before 0.4.0.
 	IsCompared bool
+	// IsRepeated is set if an earlier call has completed the restore, so that no data has changed.
+	IsRepeated bool
 	// Retention is nil if it was not requested, or cannot be determined.
 	Retention *RetentionPlan
 }
@@ -60,6 +64,7 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 			return r, err
 		}
 	}
+	before := o.status(ctx, conn)
 	if o.DryRun {
 		err = o.checkEmpty(ctx, conn)
 	} else {
@@ -68,9 +73,12 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 	if err != nil {
 		return r, explainImport(err, r.Access)
 	}
-	var status client.Status
-	if o.PlanRetention {
-		status = o.status(ctx, conn) // read it now, because access control may lock this client out
+	r.IsRepeated = !o.DryRun && !r.IsCompared && before.Revision != 0
+	status := o.status(ctx, conn) // read it now, because access control may lock this client out
+	if r.IsCompared {
+		if err := o.compareAccess(ctx, conn, r.Access, cmp.Or(status.MachineTime, time.Now())); err != nil {
+			return r, err
+		}
 	}
 	if !o.DryRun {
 		if err := o.open(ctx, conn, r.Access); err != nil {
@@ -88,7 +96,7 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 func (o RestoreOptions) open(ctx context.Context, conn *client.Client, access snapshot.Access) error {
 	if o.Continues != "" {
 		if err := conn.Continue(ctx, o.Continues); err != nil {
-			return fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", err, o.Continues)
+			return fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet, and the restore has not enabled access control; repeat the same command", err, o.Continues)
 		}
 	}
 	if access.Enforced && !o.KeepOpen { // enable access control last, because it may lock this client out
@@ -140,8 +148,8 @@ type importer interface {
 func (o Options) importAndCompare(ctx context.Context, conn importer, a *snapshot.Archive, access snapshot.Access) (bool, error) {
 	h, s := a.Header(), a.Summary()
 	start := client.ImportStart{Archive: a.SHA256(), Generation: h.Generation, Revision: h.Revision, Agents: s.Agents, Versions: s.Versions, Work: h.Work, Hold: true}
-	sent := newTally(access)
-	imported, err := o.send(ctx, conn, start, a, sent)
+	sent := newTally()
+	imported, err := o.send(ctx, conn, start, a, access, sent)
 	if err != nil || !imported.Held {
 		return false, err
 	}
@@ -151,24 +159,36 @@ func (o Options) importAndCompare(ctx context.Context, conn importer, a *snapsho
 	ctx, timer := o.withStall(ctx)
 	defer timer.Stop()
 	start.Hold = false
-	_, err = conn.Import(ctx, start, func(func([]byte, error) bool) {})
+	_, err = conn.Import(ctx, start, accessItems(access))
 	return err == nil, stall.Wrap(ctx, err)
 }
 
-// send sends the tokens and rules in sent, followed by all items of the archive, which it adds to sent.
-func (o Options) send(ctx context.Context, conn importer, start client.ImportStart, a *snapshot.Archive, sent *tally) (client.Imported, error) {
+// accessItems returns the encoded tokens and rules.
+func accessItems(access snapshot.Access) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		_ = access.Each(func(item snapshot.Item) error { // the only error is errStop
+			if !yield(snapshot.AppendItem(nil, item), nil) {
+				return errStop
+			}
+			return nil
+		})
+	}
+}
+
+// send sends the tokens and rules, which nodes that cannot hold an import need now. It then sends all
+// items of the archive, and adds them to sent.
+func (o Options) send(
+	ctx context.Context, conn importer, start client.ImportStart, a *snapshot.Archive, access snapshot.Access, sent *tally,
+) (client.Imported, error) {
 	ctx, timer := o.withStall(ctx)
 	defer timer.Stop()
 	progress := o.begin("restoring")
 	defer progress.Clear()
 	imported, err := conn.Import(ctx, start, func(yield func([]byte, error) bool) {
-		if sent.access.Each(func(item snapshot.Item) error {
-			if !yield(snapshot.AppendItem(nil, item), nil) {
-				return errStop
+		for item := range accessItems(access) {
+			if !yield(item, nil) {
+				return
 			}
-			return nil
-		}) != nil {
-			return
 		}
 		for item, err := range a.Encoded() {
 			if timer.Resume(); err == nil {

@@ -81,7 +81,7 @@ func (f *forgetful) ExportAll(
 }
 
 // Claim: a restore fails if the cluster lacks any one item of the archive, and the cluster then serves no
-// client. A later restore resumes and succeeds.
+// client. A later restore resumes, and inherits no token from the failed restores.
 func TestRestore_DetectsEveryMissingItem(t *testing.T) {
 	files := compat.Files(t, "archive.hawser")
 	file := compat.Read(t, files[0])
@@ -108,8 +108,12 @@ func TestRestore_DetectsEveryMissingItem(t *testing.T) {
 		if _, err := conn.Agent("crew/a").Show(ctx); err == nil || !strings.Contains(err.Error(), "being restored") {
 			t.Errorf("a client was served: %v", err)
 		}
-		if got, err := Restore(t.Context(), conn, a, RestoreOptions{}); err != nil || !got.IsCompared {
+		if got, err := Restore(t.Context(), conn, a, RestoreOptions{WithoutAccess: true}); err != nil || !got.IsCompared {
 			t.Errorf("%+v, %v", got, err)
+		}
+		left, err := conn.Access().Show(t.Context(), "")
+		if tokens, rules := missingAccess(access, left, time.Time{}); err != nil || tokens != len(access.Tokens) || rules != len(access.Rules) {
+			t.Errorf("the failed restores have left %+v: %v", left, err)
 		}
 	})
 }

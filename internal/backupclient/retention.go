@@ -27,10 +27,7 @@ type RetentionPlan struct {
 func (o Options) status(ctx context.Context, conn *client.Client) client.Status {
 	ctx, timer := o.withStall(ctx)
 	defer timer.Stop()
-	status, err := conn.Cluster().Status(ctx)
-	if err != nil {
-		o.notef("cannot read the cluster's status: %v", err)
-	}
+	status, _ := conn.Cluster().Status(ctx) // the other calls of a restore report a cluster that does not respond
 	return status
 }
 
@@ -38,6 +35,7 @@ func (o Options) status(ctx context.Context, conn *client.Client) client.Status 
 // call has completed the restore. A failure causes only a note, because the restore is complete.
 func (o Options) planRetention(ctx context.Context, a *snapshot.Archive, status client.Status, isNew bool) *RetentionPlan {
 	if status.ClusterID == "" {
+		o.notef("the cluster has not reported its status; check \"hawser retention show\"")
 		return nil
 	}
 	plan := &RetentionPlan{PausedUntil: status.RetentionPausedUntil}

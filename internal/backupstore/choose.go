@@ -24,8 +24,8 @@ type Query struct {
 	// Cluster is the ID of the cluster whose backup to select, or its first 8 digits. If it is empty,
 	// the location must have exactly one history.
 	Cluster string
-	// Except is a cluster whose backups to ignore unless Cluster selects them, such as the target of a
-	// full restore.
+	// Except is the target of a full restore. Its own backups are ignored, so that a repeated restore
+	// selects the same backup. They count if Cluster or Until selects them, or if there are no others.
 	Except string
 	// Until selects the newest backup that contains no later change. Zero selects the newest backup.
 	Until   time.Time
@@ -61,11 +61,12 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 	if err != nil {
 		return c, err
 	}
-	lines, err := ReadLines(ctx, p, l, q.Secrets)
-	if err != nil {
-		return c, err
+	lines := ReadLines(ctx, p, l, q.Secrets)
+	if len(lines) > 1 {
+		lines = slices.DeleteFunc(lines, func(l Line) bool {
+			return hasID(l, q.Except) && !hasID(l, q.Cluster) && (q.Until.IsZero() || q.Until.Before(l.First.Time()))
+		})
 	}
-	lines = slices.DeleteFunc(lines, func(l Line) bool { return hasID(l, q.Except) && !hasID(l, q.Cluster) })
 	selected := slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return !hasID(l, q.Cluster) })
 	if q.Cluster == "" {
 		selected, c.Ignored = withoutEmpty(lines.current())
@@ -73,9 +74,12 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 	if len(selected) == 0 {
 		return c, fmt.Errorf("%s %w", p, ErrNoBackup)
 	}
+	if err := selected.Failure(); err != nil {
+		return c, err
+	}
 	if ends := endsOf(selected); len(ends) > 1 {
 		isRelated := slices.ContainsFunc(selected, func(l Line) bool { return lines.Fork(l.Cluster) != nil })
-		return c, fmt.Errorf("%s: %w", p, &ForkError{Ends: ends, IsRelated: isRelated || len(selected) == 1})
+		return c, fmt.Errorf("%s: %w", p, &ForkError{Ends: ends, IsRelated: isRelated})
 	}
 	line := selected[0]
 	next, _ := lines.Successor(line.Cluster)
@@ -144,13 +148,13 @@ func LeftOut(ctx context.Context, p Place, b Backup, secrets encryption.Secrets)
 	if len(l.Clusters()) < 2 {
 		return later, nil, nil
 	}
-	lines, err := ReadLines(ctx, p, l, secrets)
+	lines := ReadLines(ctx, p, l, secrets)
 	for _, line := range lines {
 		if line.Continues == b.Cluster {
 			successors = append(successors, line.Cluster)
 		}
 	}
-	return later, successors, err
+	return later, successors, lines.Failure()
 }
 
 // LacksAccess reports whether the backup b omits the tokens and rules that its cluster had. Releases up

@@ -136,6 +136,8 @@ func TestChoose(t *testing.T) {
 		{name: "named and replaced", script: "A@0 B<A@2", cluster: "A", want: "A@0"},
 		{name: "unknown", script: "A@0", cluster: "B", want: "contains no archive"},
 		{name: "target of the restore", script: "A@0 B<A@2", except: "B", want: "A@0"},
+		{name: "only the target", script: "B<A@2", except: "B", want: "B<A@2"},
+		{name: "until within the target", script: "A@0 B<A@2 B+<A@4", except: "B", until: 3, want: "B<A@2"},
 		{name: "empty cluster", script: "A@0 B@2:0", want: "A@0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -147,18 +149,54 @@ func TestChoose(t *testing.T) {
 			for failAt := 1; ; failAt++ {
 				left := failAt
 				got, err := backupstore.Choose(t.Context(), failingOpen{p, &left}, q)
-				if left <= 0 {
-					if !errors.Is(err, errDropped) {
-						t.Fatalf("after a failure of request %d: %s, %v", failAt, got.Name, err)
-					}
-					continue
+				want, isFile := files[tt.want]
+				isRight := isFile && err == nil && got.Name == want.Name || !isFile && err != nil && strings.Contains(err.Error(), tt.want)
+				if !isRight && (left > 0 || err == nil) {
+					t.Errorf("with a failure of request %d: got %s, %v; want %s", failAt, got.Name, err, tt.want)
 				}
-				if want, isFile := files[tt.want]; isFile && (err != nil || got.Name != want.Name) || !isFile && (err == nil || !strings.Contains(err.Error(), tt.want)) {
-					t.Errorf("got %s, %v; want %s", got.Name, err, tt.want)
+				if left > 0 {
+					return
 				}
-				return
 			}
 		})
+	}
+}
+
+// cold is a location in which some files can never be read.
+type cold struct {
+	backupstore.Directory
+	names []string
+}
+
+func (p cold) Open(ctx context.Context, name string) (backupstore.Content, error) {
+	if slices.Contains(p.names, name) {
+		return nil, errors.New("the object is in cold storage")
+	}
+	return p.Directory.Open(ctx, name)
+}
+
+// Claim: old files in cold storage do not prevent the choice, and do not hide a fork.
+func TestChoose_ColdFiles(t *testing.T) {
+	p, files := location(t, "A@0 A@1 B<A@2 B<A@3 B<A@4")
+	got, err := backupstore.Choose(t.Context(), cold{p, []string{files["A@0"].Name, files["A@1"].Name, files["B<A@2"].Name}}, backupstore.Query{})
+	if err != nil || got.Name != files["B<A@4"].Name {
+		t.Errorf("got %s, %v", got.Name, err)
+	}
+	p, files = location(t, "A@0 B<A@2 A@3")
+	if got, err := backupstore.Choose(t.Context(), cold{p, []string{files["A@3"].Name}}, backupstore.Query{}); err == nil {
+		t.Errorf("got %s", got.Name)
+	}
+}
+
+// Claim: a damaged archive that is dated in the future is not replaced by an older archive.
+func TestChoose_DamagedInTheFuture(t *testing.T) {
+	p, _ := location(t, "A@0")
+	name := backupstore.Name(idOf("A"), time.Now().AddDate(1, 0, 0))
+	if err := backupstore.Write(t.Context(), p, name, nil, func(io.Writer) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := backupstore.Choose(t.Context(), p, backupstore.Query{}); err != nil || got.Name != name || got.Unreadable == nil {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
@@ -181,7 +219,7 @@ func TestLeftOut(t *testing.T) {
 // Claim: CheckKey distinguishes a rotation from a key that another writer has replaced, and notices
 // encrypted archives behind a damaged file or of another cluster.
 func TestCheckKey(t *testing.T) {
-	const plain, damaged = 0, 255
+	const plain, damaged, unreadable = 0, 255, 254
 	for name, tt := range map[string]struct {
 		archives []byte // the key of each archive, oldest first
 		cluster  string
@@ -197,17 +235,25 @@ func TestCheckKey(t *testing.T) {
 		"replaced":               {[]byte{1, 2, 3}, ours, []byte{1}, backupstore.KeyReplaced},
 		"missing":                {[]byte{plain, 1}, ours, nil, backupstore.KeyMissing},
 		"behind damage":          {[]byte{1, damaged}, ours, nil, backupstore.KeyMissing},
+		"all unreadable":         {[]byte{unreadable}, ours, nil, backupstore.KeyMissing},
+		"newest unreadable":      {[]byte{plain, unreadable}, ours, nil, backupstore.KeySame},
+		"old one unreadable":     {[]byte{unreadable, 1}, ours, []byte{2}, backupstore.KeyNew},
 		"of another cluster":     {[]byte{1}, theirs, nil, backupstore.KeyMissing},
 	} {
-		p := backupstore.Directory(t.TempDir())
+		p := cold{Directory: backupstore.Directory(t.TempDir())}
 		for i, key := range tt.archives {
 			fill, secrets := empty, encryption.Secrets(nil)
-			if key == damaged {
+			file := backupstore.Name(tt.cluster, noon.Add(time.Duration(i)*time.Minute))
+			switch key {
+			case unreadable:
+				p.names = append(p.names, file)
+			case damaged:
 				fill = func(io.Writer) error { return nil }
-			} else if key != plain {
+			case plain:
+			default:
 				secrets = testKeys(t, key)
 			}
-			if err := backupstore.Write(t.Context(), p, backupstore.Name(tt.cluster, noon.Add(time.Duration(i)*time.Minute)), secrets, fill); err != nil {
+			if err := backupstore.Write(t.Context(), p, file, secrets, fill); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -215,9 +261,9 @@ func TestCheckKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := backupstore.CheckKey(t.Context(), p, l, ours, noon.Add(time.Hour), testKeys(t, tt.own...))
-		if err != nil || got.Match != tt.want || (got.Err() == nil) != (tt.want == backupstore.KeySame) {
-			t.Errorf("%s: %+v, %v", name, got, err)
+		got := backupstore.CheckKey(t.Context(), p, l, ours, noon.Add(time.Hour), testKeys(t, tt.own...))
+		if got.Match != tt.want || (got.Err() == nil) != (tt.want == backupstore.KeySame) || (got.Doubt != nil) != (len(p.names) > 0) {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

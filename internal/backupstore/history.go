@@ -25,22 +25,30 @@ type Line struct {
 	// Diverged is a backup with changes that Newest lacks although Newest is later, or zero. Two
 	// copies of a data directory write such backups under the same cluster ID.
 	Diverged Backup
+	// Failure is the error that prevented reading the newest backups, or nil. Newest is then the file with
+	// the latest date, and may be wrong.
+	Failure error
 }
 
 // Lines holds a [Line] for each cluster that has backups in a location.
 type Lines []Line
 
-// ReadLines reads the headers of a few files of each cluster in l.
-func ReadLines(ctx context.Context, p Place, l Listing, secrets encryption.Secrets) (lines Lines, err error) {
+// ReadLines reads the headers of a few files of each cluster in l. A failed read only makes a history
+// seem to have more ends than it has, because the file then names no predecessor.
+func ReadLines(ctx context.Context, p Place, l Listing, secrets encryption.Secrets) (lines Lines) {
 	r := &headerReader{place: p, secrets: secrets}
 	for _, cluster := range l.Clusters() {
-		line, err := r.line(ctx, l.Of(cluster))
-		if err != nil {
-			return nil, err
-		}
-		lines = append(lines, line)
+		lines = append(lines, r.line(ctx, l.Of(cluster)))
 	}
-	return lines, nil
+	return lines
+}
+
+// Failure returns the first failure to read one of the lines, or nil.
+func (ls Lines) Failure() (err error) {
+	for _, l := range ls {
+		err = cmp.Or(err, l.Failure)
+	}
+	return err
 }
 
 // Successor returns the line that has replaced the given cluster. A cluster is not replaced if it has
@@ -120,6 +128,12 @@ type ForkError struct {
 	IsRelated bool
 }
 
+// IsOneCluster reports whether all histories have the same cluster ID, so that only a file's name can
+// select one of them.
+func (e *ForkError) IsOneCluster() bool {
+	return !slices.ContainsFunc(e.Ends, func(b Backup) bool { return b.Cluster != e.Ends[0].Cluster })
+}
+
 // Error implements error. It names the last backup of each history.
 func (e *ForkError) Error() string {
 	var ends []string
@@ -130,7 +144,10 @@ func (e *ForkError) Error() string {
 		}
 		ends = append(ends, end)
 	}
-	if e.IsRelated {
+	switch {
+	case e.IsOneCluster():
+		return "the history has forked, because a copy of a data directory has written backups too: " + strings.Join(ends, "; ")
+	case e.IsRelated:
 		return "the history has forked, because several clusters have written backups of the same data: " + strings.Join(ends, "; ")
 	}
 	return "there are backups of several clusters: " + strings.Join(ends, "; ")
@@ -159,26 +176,28 @@ func (r *headerReader) describe(ctx context.Context, f File) (Backup, error) {
 }
 
 // line summarizes l, which must contain a complete file, and only files of one cluster.
-func (r *headerReader) line(ctx context.Context, l Listing) (line Line, err error) {
+func (r *headerReader) line(ctx context.Context, l Listing) (line Line) {
 	files := l.Complete()
 	line.Cluster = files[0].Cluster
-	if line.First, err = r.describe(ctx, files[len(files)-1]); err != nil {
-		return line, err
+	if line.Newest, line.Failure = r.newest(ctx, l); line.Failure != nil {
+		line.Newest = Backup{File: files[0], Unreadable: line.Failure}
+	} else {
+		line.Diverged, line.Failure = r.diverged(ctx, l, line.Newest)
 	}
-	if line.Newest, err = r.newest(ctx, l); err != nil {
-		return line, err
+	var err error
+	if line.First, err = r.describe(ctx, files[len(files)-1]); err != nil { // the date in its name suffices, so an old file may be in cold storage
+		line.First = Backup{File: files[len(files)-1], Unreadable: err}
 	}
 	if id := cmp.Or(line.Newest.Header.Continues, line.First.Header.Continues); id != [16]byte{} {
 		line.Continues = ClusterOf(id)
 	}
-	line.Diverged, err = r.diverged(ctx, l, line.Newest)
-	return line, err
+	return line
 }
 
 // newest returns the backup in l with the newest state.
 func (r *headerReader) newest(ctx context.Context, l Listing) (Backup, error) {
 	if future, past := SplitAt(l.Archives, time.Now()); len(future) > 0 && len(past) > 0 {
-		// Either the writer's clock or the local clock is wrong, so compare revisions instead of dates.
+		// Either the writer's clock or the local clock is wrong, so compare the states instead of the dates.
 		ahead, err := r.describe(ctx, future[0])
 		if err != nil {
 			return Backup{}, err
@@ -187,7 +206,8 @@ func (r *headerReader) newest(ctx context.Context, l Listing) (Backup, error) {
 		if err != nil {
 			return Backup{}, err
 		}
-		if other.Unreadable != nil || other.Header.Revision >= ahead.Header.Revision {
+		a, o := ahead.Header, other.Header
+		if other.Unreadable != nil || ahead.Unreadable == nil && cmp.Or(cmp.Compare(o.Revision, a.Revision), cmp.Compare(o.Position.Offset, a.Position.Offset)) >= 0 {
 			l.Archives = past
 		}
 	}

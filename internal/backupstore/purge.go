@@ -20,8 +20,11 @@ import (
 type Purge struct {
 	// Gone reports whether an agent must be removed from the archive with the given header.
 	Gone func(snapshot.Header, hawser.AgentID) (bool, error)
-	// Secrets decrypts the old archive. The first secret, if any, encrypts the new one.
-	Secrets encryption.Secrets
+	// Secrets decrypts the old file. The new file has the same key, so that a purge changes neither the
+	// key of a location nor that of a chain. The first secret, if any, encrypts the copy of an
+	// unencrypted file, unless KeepPlain is set.
+	Secrets   encryption.Secrets
+	KeepPlain bool
 	// Pause is called with the number of bytes written or verified since its last call. It may sleep
 	// to throttle the work, and returns an error if ctx is done. Nil disables throttling.
 	Pause func(context.Context, int64) error
@@ -89,7 +92,7 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 	if exists {
 		err = errors.Join(write(io.Discard), checkEncryption(ctx, place, f, next))
 	} else {
-		err = Write(ctx, place, next.Name, p.Secrets, write)
+		err = p.writeCopy(ctx, place, f, next, write)
 	}
 	if err != nil {
 		return f, inFile(f, err)
@@ -111,6 +114,24 @@ func (p Purge) In(ctx context.Context, place Place, f File) (_ File, err error) 
 		return next, err
 	}
 	return next, place.Remove(ctx, f)
+}
+
+// CopySecrets returns the secrets with which to write the copy of f.
+func (p Purge) CopySecrets(ctx context.Context, place Place, f File) (encryption.Secrets, error) {
+	key, err := KeyOf(ctx, place, f)
+	if key == "" && p.KeepPlain {
+		return nil, err
+	}
+	return p.Secrets.Prefer(key), err
+}
+
+// writeCopy writes next, the copy of f, with the contents that fill writes.
+func (p Purge) writeCopy(ctx context.Context, place Place, f, next File, fill func(io.Writer) error) error {
+	secrets, err := p.CopySecrets(ctx, place, f)
+	if err != nil {
+		return err
+	}
+	return Write(ctx, place, next.Name, secrets, fill)
 }
 
 // rejectCopy returns the error for a copy of f that has failed its check with err. It removes the

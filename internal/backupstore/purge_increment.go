@@ -23,7 +23,7 @@ func (p Purge) inIncrement(ctx context.Context, place Place, f File) (File, erro
 	next := f
 	next.Rewrites++
 	next.Name = incrementName(next)
-	err = Write(ctx, place, next.Name, p.Secrets, func(out io.Writer) error {
+	err = p.writeCopy(ctx, place, f, next, func(out io.Writer) error {
 		return withIncrement(ctx, place, f, p.Secrets, func(r *increment.Reader) error {
 			return increment.Without(p.paced(ctx, out), r, func(id hawser.AgentID) bool { return gone[id] })
 		})

@@ -420,8 +420,8 @@ type ImportEnd struct {
 	Agents   uint64                 `protobuf:"varint,1,opt,name=agents,proto3" json:"agents,omitempty"`
 	Versions uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
 	// Store the items but leave the import unfinished, so that the caller can export and check them
-	// before the cluster serves clients. A later call without items and without hold completes the
-	// import. Nodes before 0.4.0 ignore it.
+	// before the cluster serves clients. A later call without hold, and with only the tokens and rules
+	// as its items, completes the import. Nodes before 0.4.0 ignore it.
 	Hold          bool `protobuf:"varint,3,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

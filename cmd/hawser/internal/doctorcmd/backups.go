@@ -102,11 +102,11 @@ func (e *report) checkHistory(ctx context.Context, address string, secrets encry
 	if err != nil {
 		return
 	}
-	lines, err := backupstore.ReadLines(ctx, place, l, secrets)
-	if err != nil {
-		e.skip(severityWarning, "the history of the backups: "+err.Error())
-	} else if conflict := lines.Conflict(e.ClusterID[:min(8, len(e.ClusterID))]); conflict != nil {
+	lines := backupstore.ReadLines(ctx, place, l, secrets)
+	if conflict := lines.Conflict(e.ClusterID[:min(8, len(e.ClusterID))]); conflict != nil {
 		e.add(name, "", fmt.Sprintf("%s: %v", place, conflict))
+	} else if err := lines.Failure(); err != nil {
+		e.skip(severityWarning, "the history of the backups: "+err.Error())
 	}
 }
 

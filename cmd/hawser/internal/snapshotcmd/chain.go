@@ -141,7 +141,9 @@ func (r backupReader) openNewest(store backupstore.Place) (opened, error) {
 // choose returns the backup that r.query selects, and notes the backups of other clusters.
 func (r backupReader) choose(store backupstore.Place) (backupstore.File, error) {
 	choice, err := backupstore.Choose(r.c.Context, store, r.query)
-	if _, isFork := errors.AsType[*backupstore.ForkError](err); isFork {
+	if fork, ok := errors.AsType[*backupstore.ForkError](err); ok && fork.IsOneCluster() {
+		return choice.File, cmdutil.UsageErrorf("%v; specify one of these files, or move the files of the other copy elsewhere", err)
+	} else if ok {
 		return choice.File, cmdutil.UsageErrorf("%v; choose one with --%s ID, or specify its last file", err, flagFromCluster)
 	}
 	if errors.Is(err, backupstore.ErrNoBackup) {

@@ -135,10 +135,9 @@ func drillNewest(r backupReader, store backupstore.Place) (view DrillView, err e
 	warnIfEmpty(r.env, o.Archive)
 	s := o.Summary()
 	view.Agents, view.Deleted, view.Versions, view.summary, view.StateTime = s.Agents, s.Deleted, s.Versions, s, o.Header().StateTime()
-	if o.Header().AccessWithheld {
-		return view, fmt.Errorf("%s omits the cluster's tokens and rules, because its writer was not an administrator; run \"hawser backup now\" as an administrator", newest.Name)
+	if r.noteLackingAccess(o) {
+		return view, fmt.Errorf("%s omits the cluster's tokens and rules; run \"hawser backup now\" as an administrator", newest.Name)
 	}
-	r.noteLackingAccess(o)
 	return view, testRestore(r.env, r.c, o.Archive)
 }
 

@@ -27,7 +27,8 @@ func purgeCommand(env *cmdutil.Env) *cli.Command {
 		Name: "purge", Usage: "permanently remove agents from an archive", ArgsUsage: "FILE AGENT [AGENT...]",
 		Description: `Rewrites the archive without the given agents, their messages and their effects,
 verifies the result, and replaces FILE. Forks keep any content that they share with
-those agents. If you specify a key, the new archive is encrypted with it.
+those agents. If you specify a key, the new archive is encrypted with it. A file that
+"hawser backup list" shows instead keeps its key, or stays unencrypted.
 
 If FILE is a directory or bucket of backups, the command purges all archives and
 increments in it. If FILE is an increment, it purges all backups of that cluster in the same
@@ -62,6 +63,11 @@ Examples:
 			}
 			if store != nil && (f.Name == "" || f.IsIncrement()) {
 				return purgeLocation(env, c, store, f.Cluster, secrets, ids)
+			}
+			if store != nil { // a file of a location keeps its key
+				if secrets, err = (backupstore.Purge{Secrets: secrets, KeepPlain: true}).CopySecrets(c.Context, store, f); err != nil {
+					return err
+				}
 			}
 			file, err := purgeArchive(c.Context, env, path, secrets, ids)
 			if err != nil {
@@ -99,7 +105,7 @@ func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstor
 // cluster is empty. It continues after a file that it cannot rewrite.
 func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, ids []hawser.AgentID) error {
 	found := map[hawser.AgentID]bool{}
-	purge := backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
+	purge := backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
 		if slices.Contains(ids, id) {
 			found[id] = true
 		}
@@ -141,7 +147,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	}
 	isPurged := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
 	if strings.HasPrefix(path, s3.Scheme) {
-		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return isPurged(id), nil }})
+		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return isPurged(id), nil }})
 	}
 	f, err := cmdutil.CreatePartialFile(path, true)
 	if err != nil {

@@ -76,6 +76,8 @@ type importedView struct {
 	Omitted []string `json:"omitted"`
 	// Compared is true if the cluster's data was read back and equals the archive.
 	Compared bool `json:"compared"`
+	// Repeated is true if an earlier command has restored this backup, so that no data has changed.
+	Repeated bool `json:"repeated"`
 	// Retention is absent if it cannot be determined.
 	Retention *retentionView `json:"retention,omitempty"`
 }
@@ -129,7 +131,7 @@ func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 		Agents: s.Agents, Deleted: s.Deleted, Versions: s.Versions, Continues: options.Continues, DryRun: options.DryRun,
 		Tokens: len(access.Tokens), Rules: len(access.Rules), Enforced: access.Enforced,
 		File: c.Args().First(), StateTime: o.Header().StateTime(), LaterBackups: len(o.later),
-		Omitted: omitted(o.Header(), options.WithoutAccess || lacksAccess), Compared: restored.IsCompared,
+		Omitted: omitted(o.Header(), options.WithoutAccess || lacksAccess), Compared: restored.IsCompared, Repeated: restored.IsRepeated,
 	}
 	if o.store != nil {
 		view.File = addressOf(o.store, o.file)
@@ -204,8 +206,10 @@ func printImported(env *cmdutil.Env, c *cli.Context, view importedView, a *snaps
 		lines = []string{"would restore " + restored}
 	case view.Compared:
 		lines = []string{"restored " + restored, "checked: the cluster's data equals " + cmdutil.Escape(view.File)}
+	case view.Repeated:
+		lines = []string{"already restored " + restored, "no data was changed: an earlier command has restored this backup, and the cluster keeps its later changes"}
 	default:
-		lines = []string{"restored " + restored, "not checked: an earlier command has completed this restore, or the nodes are older than 0.4.0"}
+		lines = []string{"restored " + restored, "not checked: nodes before 0.4.0 serve clients before the data can be compared"}
 	}
 	lines = append(lines, "not included: "+cmdutil.Escape(strings.Join(view.Omitted, ", ")))
 	if view.Retention != nil {
