@@ -62,6 +62,8 @@ http-addr: 127.0.0.1:7480
 #backup-keep: 30d
 # Time between increments, which contain only the changes, such as 1m. 0: none.
 #backup-incremental-every: 0
+# The key of the backups, identical on all nodes. Default: the key of the disk.
+#backup-encryption-key-file: /etc/hawser/backup.key
 
 # Host at which other machines reach this node, if it listens on 0.0.0.0.
 #advertise-host: 10.0.0.1

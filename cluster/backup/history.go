@@ -73,11 +73,11 @@ func (s *Schedule) noticeForeign(l backupstore.Listing) {
 
 // checkContinues makes an archive due if the newest archive does not name the cluster that this cluster
 // continues. A restore may declare that after the first archive, and readers would see two histories.
-func (s *Schedule) checkContinues(l listing) {
+func (s *Schedule) checkContinues() {
 	s.mu.Lock()
 	tip := s.tip
 	s.mu.Unlock()
-	if s.cfg.Continues != nil && tip.Base == l.newest() && tip.Position.Offset > 0 && tip.Header().Continues != s.cfg.Continues() {
+	if s.cfg.Continues != nil && tip.Position.Offset > 0 && tip.Header().Continues != s.cfg.Continues() {
 		s.requestArchive(tip.Base, "the cluster has replaced another cluster")
 	}
 }

@@ -66,6 +66,9 @@ func (s *Schedule) runIncrements(ctx context.Context) {
 func (s *Schedule) pollIncrements(ctx context.Context) error {
 	w := &s.increments
 	before, able := s.cfg.Turn()
+	if able {
+		s.checkContinues()
+	}
 	s.mu.Lock()
 	tip, now, isHurried := s.tip, time.Now().Add(s.skew), s.isHurried
 	s.mu.Unlock()

@@ -335,10 +335,10 @@ func (s *Schedule) checkLocation(ctx context.Context, l listing) error {
 	if err := s.refreshKey(ctx, l); err != nil {
 		return err
 	}
+	s.checkContinues()
 	if s.key.Match == backupstore.KeyNew && s.key.Archive == l.newest() {
 		s.requestArchive(l.newest(), "the encryption key has changed; keep the previous key until the earlier backups have expired")
 	}
-	s.checkContinues(l)
 	if err := s.checkHistory(ctx, l); err != nil && ctx.Err() == nil { // the files of other clusters must not stop this cluster's backups
 		s.cfg.Logger.Warn("cannot check whether the history of the backups has forked", "to", s.cfg.To.String(), "error", err)
 	}

@@ -74,12 +74,13 @@ func TestRestore_ForkedHistory(t *testing.T) {
 	c.prints(restore, "checked: the cluster's data equals "+c.files[3])
 	c.run("backup", "now")
 	c.prints(restore, filepath.Base(c.files[3]))
-	c.fails([]string{"snapshot", "restore", c.dir, "--until", time.Now().Add(time.Minute).Format(time.RFC3339)}, "the cluster is in use")
+	c.fails([]string{"snapshot", "restore", c.dir, "--until", time.Now().Format(time.RFC3339)}, "the cluster is in use")
 	saved := filepath.Join(t.TempDir(), "copy.hawser")
 	c.run("snapshot", "save", saved, "--all-namespaces")
 	c.prints([]string{"snapshot", "diff", c.dir, saved}, "both sides come from the same cluster")
 
 	c.env["HAWSER_ENDPOINTS"] = production
+	c.fails([]string{"snapshot", "restore", c.dir, "--agent", "crew/a"}, "the history has forked")
 	commandReading(t, "friday", c.env, "state", "save", "crew/a")
 	c.prints([]string{"backup", "now", "--incremental"}, "the history has forked")
 	for _, args := range [][]string{

@@ -4,24 +4,24 @@
 package backupclient
 
 import (
+	"cmp"
 	"context"
-	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
 // compareAccess returns an error if the cluster lacks a token or a rule of the archive.
-func (o Options) compareAccess(ctx context.Context, conn *client.Client, want snapshot.Access, now time.Time) error {
+func (o Options) compareAccess(ctx context.Context, conn Exporter, want snapshot.Access) error {
 	if len(want.Tokens)+len(want.Rules) == 0 {
 		return nil
 	}
-	ctx, timer := o.withStall(ctx)
-	defer timer.Stop()
-	got, err := conn.Access().Show(ctx, "")
+	got, now, err := o.readAccess(ctx, conn)
 	if err != nil {
 		return fmt.Errorf("read the restored tokens back: %w; the restore has not enabled access control; repeat the same command", err)
 	}
@@ -31,17 +31,43 @@ func (o Options) compareAccess(ctx context.Context, conn *client.Client, want sn
 	return nil
 }
 
+// readAccess returns the cluster's tokens and rules, and its time. It reads the beginning of an export,
+// because no other call returns the hashes of tokens.
+func (o Options) readAccess(ctx context.Context, conn Exporter) (access snapshot.Access, now time.Time, err error) {
+	ctx, timer := o.withStall(ctx)
+	defer timer.Stop()
+	err = conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
+		now = s.Time
+		return nil
+	}, func(items [][]byte) error {
+		for _, encoded := range items {
+			item, err := snapshot.ParseItem(encoded)
+			if err != nil {
+				return err
+			}
+			if isAccess, err := access.Add(item); err != nil || !isAccess {
+				return cmp.Or(err, errStop)
+			}
+		}
+		return nil
+	}, client.WithAccess())
+	if err != nil && !errors.Is(err, errStop) {
+		return access, now, stall.Wrap(ctx, err)
+	}
+	return access, now, nil
+}
+
 // missingAccess counts the tokens and rules in want that got lacks. A restore skips expired tokens, and
-// keeps the cluster's own rule for the same identity and agents.
-func missingAccess(want snapshot.Access, got client.AccessState, now time.Time) (tokens, rules int) {
+// keeps the cluster's own token with the same secret and its own rule for the same identity and agents.
+func missingAccess(want, got snapshot.Access, now time.Time) (tokens, rules int) {
 	for _, t := range want.Tokens {
-		isExpiring := t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano()
-		if !isExpiring && !slices.ContainsFunc(got.Tokens, func(g client.AccessToken) bool { return g.ID == hex.EncodeToString(t.ID[:]) }) {
+		isExpired := t.Expires != 0 && t.Expires <= now.UnixNano()
+		if !isExpired && !slices.ContainsFunc(got.Tokens, func(g snapshot.Token) bool { return g.ID == t.ID || g.SHA256 == t.SHA256 }) {
 			tokens++
 		}
 	}
 	for _, r := range want.Rules {
-		if !slices.ContainsFunc(got.Rules, func(g client.AccessRule) bool {
+		if !slices.ContainsFunc(got.Rules, func(g snapshot.Rule) bool {
 			return g.Identity == r.Identity && g.Namespace == r.Namespace && g.Prefix == r.Prefix
 		}) {
 			rules++

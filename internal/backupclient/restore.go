@@ -4,13 +4,11 @@
 package backupclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -76,7 +74,7 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 	r.IsRepeated = !o.DryRun && !r.IsCompared && before.Revision != 0
 	status := o.status(ctx, conn) // read it now, because access control may lock this client out
 	if r.IsCompared {
-		if err := o.compareAccess(ctx, conn, r.Access, cmp.Or(status.MachineTime, time.Now())); err != nil {
+		if err := o.compareAccess(ctx, conn, r.Access); err != nil {
 			return r, err
 		}
 	}
@@ -95,13 +93,15 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 // control.
 func (o RestoreOptions) open(ctx context.Context, conn *client.Client, access snapshot.Access) error {
 	if o.Continues != "" {
-		if err := conn.Continue(ctx, o.Continues); err != nil {
-			return fmt.Errorf("%w; everything was restored, but clients of cluster %s cannot switch to this cluster yet, and the restore has not enabled access control; repeat the same command", err, o.Continues)
+		if err := conn.Continue(ctx, o.Continues); errors.Is(err, hawser.ErrRefused) {
+			return fmt.Errorf("%s; that cannot be changed, except by a restore into new, empty nodes", err.Error())
+		} else if err != nil {
+			return fmt.Errorf("%w; the data was restored, but clients of cluster %s cannot switch to this cluster yet, and the restore has not enabled access control; repeat the same command", err, o.Continues)
 		}
 	}
 	if access.Enforced && !o.KeepOpen { // enable access control last, because it may lock this client out
 		if err := conn.Access().EnforceRestored(ctx); err != nil {
-			return fmt.Errorf("%w; everything was restored, but access control is not enabled yet; repeat the same command", err)
+			return fmt.Errorf("%w; the data was restored, but access control is not enabled; repeat the same command, with --without-access if the first restore had that flag", err)
 		}
 	}
 	return nil

@@ -111,7 +111,7 @@ func TestRestore_DetectsEveryMissingItem(t *testing.T) {
 		if got, err := Restore(t.Context(), conn, a, RestoreOptions{WithoutAccess: true}); err != nil || !got.IsCompared {
 			t.Errorf("%+v, %v", got, err)
 		}
-		left, err := conn.Access().Show(t.Context(), "")
+		left, _, err := Options{}.readAccess(t.Context(), conn)
 		if tokens, rules := missingAccess(access, left, time.Time{}); err != nil || tokens != len(access.Tokens) || rules != len(access.Rules) {
 			t.Errorf("the failed restores have left %+v: %v", left, err)
 		}
@@ -147,4 +147,14 @@ func TestRestore_AgentWithOnlyAMessage(t *testing.T) {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
+}
+
+// Claim: the cluster's own token stands in for an archived token with the same secret, as when both
+// clusters were started with the same administrator's token.
+func TestMissingAccess_SameSecret(t *testing.T) {
+	archived := snapshot.Access{Tokens: []snapshot.Token{{ID: [8]byte{1}, SHA256: hawser.Hash{1}}, {ID: [8]byte{2}, SHA256: hawser.Hash{2}}}}
+	own := snapshot.Access{Tokens: []snapshot.Token{{ID: [8]byte{9}, SHA256: hawser.Hash{1}}}}
+	if tokens, _ := missingAccess(archived, own, time.Time{}); tokens != 1 {
+		t.Errorf("%d tokens are missing, want 1", tokens)
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
@@ -27,6 +28,8 @@ type Query struct {
 	// Except is the target of a full restore. Its own backups are ignored, so that a repeated restore
 	// selects the same backup. They count if Cluster or Until selects them, or if there are no others.
 	Except string
+	// Running is a cluster that is known to be running, so that no other cluster has replaced it.
+	Running string
 	// Until selects the newest backup that contains no later change. Zero selects the newest backup.
 	Until   time.Time
 	Secrets encryption.Secrets
@@ -40,6 +43,9 @@ type Choice struct {
 	Replaces, ReplacedBy string
 	// Ignored holds the newest archive of each cluster that was ignored because it has no data.
 	Ignored []File
+	// Damaged is the cluster's newest archive if it is damaged and the backup is an increment, which may
+	// also continue an earlier archive. Otherwise it is zero.
+	Damaged Backup
 }
 
 // listAttempts limits the listings of a location whose files are being renamed by a purge.
@@ -69,7 +75,7 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 	}
 	selected := slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return !hasID(l, q.Cluster) })
 	if q.Cluster == "" {
-		selected, c.Ignored = withoutEmpty(lines.current())
+		selected, c.Ignored = withoutEmpty(lines.current(q.Running))
 	}
 	if len(selected) == 0 {
 		return c, fmt.Errorf("%s %w", p, ErrNoBackup)
@@ -78,7 +84,7 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 		return c, err
 	}
 	if ends := endsOf(selected); len(ends) > 1 {
-		isRelated := slices.ContainsFunc(selected, func(l Line) bool { return lines.Fork(l.Cluster) != nil })
+		isRelated := slices.ContainsFunc(selected, func(l Line) bool { return lines.Conflict(l.Cluster) != nil })
 		return c, fmt.Errorf("%s: %w", p, &ForkError{Ends: ends, IsRelated: isRelated})
 	}
 	line := selected[0]
@@ -91,11 +97,17 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 			return c, err
 		}
 	}
+	if c.IsIncrement() && errors.Is(line.Archive.Unreadable, hawser.ErrCorrupt) {
+		c.Damaged = line.Archive
+	}
 	switch {
+	case c.Name == "" && c.Replaces != "":
+		return c, fmt.Errorf("%s contains no backup of cluster %s from before %s; it has replaced cluster %s, whose backups --from-cluster %[4]s selects",
+			p, line.Cluster, q.Until.UTC().Format(time.RFC3339), c.Replaces)
 	case c.Name == "":
 		return c, fmt.Errorf("%s contains no backup of cluster %s from before %s", p, line.Cluster, q.Until.UTC().Format(time.RFC3339))
 	case !c.Header.Whole():
-		return c, fmt.Errorf("%s: the newest backup, %s, contains only the namespace %q; move it out of the location", p, c.Name, c.Header.Namespace)
+		return c, fmt.Errorf("%s: the newest backup, %s, contains only the agents of %s/%s; move it out of the location", p, c.Name, c.Header.Namespace, c.Header.Prefix)
 	}
 	return c, nil
 }

@@ -200,6 +200,18 @@ func TestChoose_DamagedInTheFuture(t *testing.T) {
 	}
 }
 
+// Claim: a choice that can bypass a damaged archive names that archive.
+func TestChoose_NamesDamagedArchive(t *testing.T) {
+	p, files := location(t, "A@0 A+@1 A+@3")
+	name := backupstore.Name(idOf("A"), noon.Add(2*time.Minute))
+	if err := backupstore.Write(t.Context(), p, name, nil, func(io.Writer) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := backupstore.Choose(t.Context(), p, backupstore.Query{}); err != nil || got.Name != files["A+@3"].Name || got.Damaged.Name != name {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 // Claim: LeftOut returns every backup with changes that the given backup lacks, and no other.
 func TestLeftOut(t *testing.T) {
 	p, files := location(t, "A@0 A+@1 A@2 A+@3:3 A+@4 B<A@9")

@@ -20,8 +20,9 @@ type Line struct {
 	Cluster string
 	// Continues is the cluster that this cluster replaced, or "" if there is none or it is unknown.
 	Continues string
-	// First is the oldest remaining backup, and Newest is the backup with the newest state.
-	First, Newest Backup
+	// First is the oldest remaining backup, and Newest is the backup with the newest state. Archive is the
+	// full archive with the latest date, or zero.
+	First, Newest, Archive Backup
 	// Diverged is a backup with changes that Newest lacks although Newest is later, or zero. Two
 	// copies of a data directory write such backups under the same cluster ID.
 	Diverged Backup
@@ -67,7 +68,7 @@ func (ls Lines) Successor(cluster string) (Line, bool) {
 func (ls Lines) Fork(cluster string) *ForkError {
 	root := ls.root(cluster)
 	related := slices.DeleteFunc(slices.Clone(ls), func(l Line) bool { return ls.root(l.Cluster) != root })
-	if ends := endsOf(related.current()); len(ends) > 1 {
+	if ends := endsOf(related.current("")); len(ends) > 1 {
 		return &ForkError{Ends: ends, IsRelated: true}
 	}
 	return nil
@@ -102,11 +103,12 @@ func (ls Lines) root(cluster string) string {
 	return cluster
 }
 
-// current returns the lines that no other line has replaced.
-func (ls Lines) current() Lines {
+// current returns the lines that no other line has replaced, and the line of the running cluster, if its
+// ID is given.
+func (ls Lines) current(running string) Lines {
 	return slices.DeleteFunc(slices.Clone(ls), func(l Line) bool {
 		_, isReplaced := ls.Successor(l.Cluster)
-		return isReplaced
+		return isReplaced && !hasID(l, running)
 	})
 }
 
@@ -183,6 +185,9 @@ func (r *headerReader) line(ctx context.Context, l Listing) (line Line) {
 		line.Newest = Backup{File: files[0], Unreadable: line.Failure}
 	} else {
 		line.Diverged, line.Failure = r.diverged(ctx, l, line.Newest)
+	}
+	if len(l.Archives) > 0 {
+		line.Archive = r.known[l.Archives[0].Name]
 	}
 	var err error
 	if line.First, err = r.describe(ctx, files[len(files)-1]); err != nil { // the date in its name suffices, so an old file may be in cold storage

@@ -155,6 +155,9 @@ func (r backupReader) choose(store backupstore.Place) (backupstore.File, error) 
 	for _, f := range choice.Ignored {
 		r.notef("ignoring the empty archive %s", f.Name)
 	}
+	if choice.Damaged.Name != "" {
+		r.notef("the newest archive is damaged, so the increments must continue an earlier archive; \"hawser backup now\" starts a new chain: %v", choice.Damaged.Unreadable)
+	}
 	if choice.ReplacedBy != "" {
 		r.notef("cluster %s has replaced cluster %s, which wrote this backup", choice.ReplacedBy, choice.Cluster)
 	} else if choice.Replaces != "" && r.query.Cluster == "" {

@@ -98,7 +98,9 @@ func runRestore(env *cmdutil.Env, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if !isPartial {
+	if isPartial {
+		r.query.Running = targetCluster(c)
+	} else {
 		r.query.Except = targetCluster(c)
 	}
 	o, err := r.open(c.Args().First())

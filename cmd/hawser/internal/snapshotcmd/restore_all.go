@@ -25,8 +25,7 @@ import (
 // statusTimeout limits a request for the cluster's status, without which a restore can continue.
 const statusTimeout = 5 * time.Second
 
-// targetCluster returns the ID of the cluster that a full restore fills, or "" if it is unknown. The
-// restore ignores that cluster's own backups, so that a repeated command selects the same backup.
+// targetCluster returns the ID of the cluster that a restore changes, or "" if it is unknown.
 func targetCluster(c *cli.Context) (id string) {
 	ctx, cancel := context.WithTimeout(c.Context, statusTimeout)
 	defer cancel()
@@ -107,11 +106,14 @@ func (v *retentionView) text() string {
 
 // restoreAll restores a whole archive into an empty cluster.
 func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
-	c := r.c
+	c, h := r.c, o.Header()
 	options := backupclient.RestoreOptions{Options: displayOptions(r.env), WithoutAccess: c.Bool(flagWithoutAccess), DryRun: c.Bool(cmdutil.FlagDryRun)}
 	options.Stall, options.PlanRetention = stallTimeout(c), true
 	if options.Continues, err = continuedCluster(c, o.Header()); err != nil {
 		return err
+	}
+	if source := hex.EncodeToString(h.ClusterID[:]); options.Continues != "" && !strings.EqualFold(options.Continues, source) {
+		r.notef("the backup comes from cluster %s, but --%s selects cluster %s, which cannot be changed later", source, flagContinues, options.Continues)
 	}
 	lacksAccess := !options.WithoutAccess && r.noteLackingAccess(o)
 	restored, err := backupclient.Restore(c.Context, conn, o.Archive, options)
