@@ -46,7 +46,7 @@ func claimAll(t *testing.T, worker *client.Client) map[string]string {
 // Each route gets the name of a limit, and uses the agent chat/acme/NAME.
 func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		ctx, c := t.Context(), simtest.StartCluster(t, 3)
+		c := simtest.StartCluster(t, 3)
 		admin := as(t, c, c.Leader(), guarded(t, c))
 		rule := client.AccessRule{Identity: "acme", Role: "write", Namespace: hawser.DefaultNamespace, Prefix: "chat/acme"}
 		acme := as(t, c, (c.Leader()+1)%3, identity(t, admin, rule))
@@ -54,47 +54,47 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 		identity(t, admin, rule)
 		own := func(name string) *client.Agent { return acme.Agent("chat/acme/" + name) }
 		routes := map[string]func(name string) error{
-			"save": func(name string) error { return second(own(name).Save(ctx, nil, limited(name))) },
+			"save": func(name string) error { return second(own(name).Save(t.Context(), nil, limited(name))) },
 			"save-all": func(name string) error {
-				return second(acme.SaveAll(ctx, client.SaveOf(own(name), nil, limited(name))))
+				return second(acme.SaveAll(t.Context(), client.SaveOf(own(name), nil, limited(name))))
 			},
-			"scope": func(name string) error { return second(own(name).Save(ctx, nil, limited("@chat//"+name))) },
+			"scope": func(name string) error { return second(own(name).Save(t.Context(), nil, limited("@chat//"+name))) },
 			"fork": func(name string) error {
 				saveDue(t, acme, "scratch/a", nil, limited(name))
-				return second(acme.Agent("scratch/a").Fork(ctx, "chat/acme/"+name))
+				return second(acme.Agent("scratch/a").Fork(t.Context(), "chat/acme/"+name))
 			},
 			"rollback": func(name string) error {
 				saveDue(t, acme, "chat/acme/"+name, nil, limited(name))
 				saveDue(t, acme, "chat/acme/"+name, nil, client.Overwrite())
-				return second(own(name).Rollback(ctx, 1, client.Overwrite()))
+				return second(own(name).Rollback(t.Context(), 1, client.Overwrite()))
 			},
 			"claim": func(name string) error {
 				saveDue(t, admin, "chat/acme/"+name, nil, limited(name))
-				return second(own(name).Claim(ctx))
+				return second(own(name).Claim(t.Context()))
 			},
 			"numbers": func(name string) error {
 				saveDue(t, admin, "chat/acme/"+name, nil, limited(name, hawser.LabelRate, "1/1"))
-				return second(own(name).Save(ctx, nil, limited(name), client.Overwrite()))
+				return second(own(name).Save(t.Context(), nil, limited(name), client.Overwrite()))
 			},
 			"lease": func(name string) error {
 				saveDue(t, admin, "chat/acme/"+name, nil, limited(name))
-				if _, err := own("holder").Claim(ctx); err != nil {
+				if _, err := own("holder").Claim(t.Context()); err != nil {
 					return err
 				}
-				holding, err := own("holder").Owner(ctx)
+				holding, err := own("holder").Owner(t.Context())
 				if err != nil {
 					return err
 				}
-				return second(own(name).Save(ctx, nil, limited(name, hawser.LabelLease, holding.Holders[0].Lease.String()), client.Overwrite()))
+				return second(own(name).Save(t.Context(), nil, limited(name, hawser.LabelLease, holding.Holders[0].Lease.String()), client.Overwrite()))
 			},
 			"vote": func(name string) error {
 				saveDue(t, acme, "chat/acme/"+name, nil)
 				decided := make(chan error, 1)
 				go func() {
-					decided <- second(acme.Transact(ctx, client.Txn{ID: name, Participants: []client.TxnTask{{Agent: "chat/acme/" + name}}, Timeout: time.Minute}))
+					decided <- second(acme.Transact(t.Context(), client.Txn{ID: name, Participants: []client.TxnTask{{Agent: "chat/acme/" + name}}, Timeout: time.Minute}))
 				}()
-				c.Eventually("the transaction has begun", func() error { return second(acme.Txn(ctx, name)) })
-				return errors.Join(own(name).VoteYes(ctx, name, nil, true, limited(name), client.ExpectVersion(1)), <-decided)
+				c.Eventually("the transaction has begun", func() error { return second(acme.Txn(t.Context(), name)) })
+				return errors.Join(own(name).VoteYes(t.Context(), name, nil, true, limited(name), client.ExpectVersion(1)), <-decided)
 			},
 		}
 		for name, route := range routes {
@@ -126,7 +126,7 @@ func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 		if got := claimAll(t, admin); len(got) != 1 {
 			t.Errorf("the tenant's limit granted %v", got)
 		}
-		if _, err := own("long").Save(ctx, nil, limited(strings.Repeat("k", 510))); !errors.Is(err, hawser.ErrInvalid) {
+		if _, err := own("long").Save(t.Context(), nil, limited(strings.Repeat("k", 510))); !errors.Is(err, hawser.ErrInvalid) {
 			t.Errorf("a limit that is too long with its prefix: %v", err)
 		}
 	})

@@ -17,8 +17,19 @@ import (
 // characters the key and the value contain. The parameter label keeps its literal meaning.
 func TestLabelFilter_AcceptsEveryCharacter(t *testing.T) {
 	pairs := [][2]string{
-		{"a=b", "c"}, {"a", "b=c"}, {"a%3Db", "c"}, {"a", "b%3Dc"}, {"dXNlcg==", "seen"}, {"=", "="}, {"a=b", ""},
-		{"a", "100%"}, {"a+b", "c+d"}, {"a b", "c d"}, {" a= ", " b "}, {"a,b=c", "d, e=f"}, {"ä=日本", "😀&;#?"},
+		{"a=b", "c"},
+		{"a", "b=c"},
+		{"a%3Db", "c"},
+		{"a", "b%3Dc"},
+		{"dXNlcg==", "seen"},
+		{"=", "="},
+		{"a=b", ""},
+		{"a", "100%"},
+		{"a+b", "c+d"},
+		{"a b", "c d"},
+		{" a= ", " b "},
+		{"a,b=c", "d, e=f"},
+		{"ä=日本", "😀&;#?"},
 	}
 	encode := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
 	simtest.Run(t, func(t *testing.T) {

@@ -75,7 +75,7 @@ func TestStreams_AfterRestore(t *testing.T) {
 	}
 	durable.want(`"sign."`, `"streamClosed":true`, "")
 	for _, query := range []string{"?offset=-1", "?offset=-1&live=long-poll"} {
-		if got := a.call("GET", "/v1/streams/a"+query, "").want(t, 200, ""); !strings.HasPrefix(string(got.body), "["+expired) {
+		if got := a.call("GET", "/v1/streams/a"+query, "").want(t, 200, ""); !strings.HasPrefix(got.body, "["+expired) {
 			t.Errorf("%s: %s", query, got.body)
 		}
 	}
@@ -107,7 +107,7 @@ func TestRetention_AfterRestore(t *testing.T) {
 	copyCluster(t, lost.Client(), restored.Client())
 	for _, isPaused := range []bool{true, false} {
 		for _, path := range []string{"/v1/retention", "/v1/cluster"} {
-			if got := a.call("GET", path, "").want(t, 200, ""); strings.Contains(string(got.body), `paused_until"`) != isPaused {
+			if got := a.call("GET", path, "").want(t, 200, ""); strings.Contains(got.body, `paused_until"`) != isPaused {
 				t.Errorf("paused: %t, but %s returns %s", isPaused, path, got.body)
 			}
 		}

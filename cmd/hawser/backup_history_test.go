@@ -84,8 +84,11 @@ func TestRestore_ForkedHistory(t *testing.T) {
 	commandReading(t, "friday", c.env, "state", "save", "crew/a")
 	c.prints([]string{"backup", "now", "--incremental"}, "the history has forked")
 	for _, args := range [][]string{
-		{"snapshot", "verify", c.dir}, {"snapshot", "inspect", c.dir}, {"snapshot", "extract", c.dir, "crew/a", "-f", "-"},
-		{"snapshot", "diff", saved, c.dir}, {"snapshot", "restore", c.dir, "--agent", "crew/a", "--dry-run"},
+		{"snapshot", "verify", c.dir},
+		{"snapshot", "inspect", c.dir},
+		{"snapshot", "extract", c.dir, "crew/a", "-f", "-"},
+		{"snapshot", "diff", saved, c.dir},
+		{"snapshot", "restore", c.dir, "--agent", "crew/a", "--dry-run"},
 	} {
 		c.fails(args, "the history has forked", "--from-cluster", f.Cluster)
 		c.run(append(args, "--from-cluster", strings.ToUpper(f.Cluster))...)

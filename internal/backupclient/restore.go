@@ -185,8 +185,8 @@ func (o Options) send(
 	progress := o.begin("restoring")
 	defer progress.Clear()
 	imported, err := conn.Import(ctx, start, func(yield func([]byte, error) bool) {
-		for item := range accessItems(access) {
-			if !yield(item, nil) {
+		for item, err := range accessItems(access) {
+			if !yield(item, err) {
 				return
 			}
 		}

@@ -78,7 +78,7 @@ func newChainPlace(t *testing.T) (p *observedPlace, temp string) {
 func bytesIn(dir string) (size int64) {
 	_ = filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
-			return nil
+			return nil //nolint:nilerr // a file that was removed during the walk has no size
 		}
 		if info, err := e.Info(); err == nil {
 			size += info.Size()

@@ -89,7 +89,7 @@ func choose(ctx context.Context, p Place, q Query) (c Choice, err error) {
 	}
 	line := selected[0]
 	next, _ := lines.Successor(line.Cluster)
-	previous, _ := lines.find(line.Continues)
+	previous := lines.find(line.Continues)
 	c.Backup, c.Replaces, c.ReplacedBy = line.Newest, previous.Cluster, next.Cluster
 	if !q.Until.IsZero() {
 		r := &headerReader{place: p, secrets: q.Secrets}

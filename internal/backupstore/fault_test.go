@@ -166,7 +166,7 @@ func isPlainFailure(err error) bool {
 // modified byte matches ErrCorrupt. Neither changes a file. Method: try every offset.
 func TestFault_AtEveryOffset(t *testing.T) {
 	testutil.Medium(t)
-	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) { //nolint:thelper // the body of a test
+	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) {
 		dir := backupstore.Directory(t.TempDir())
 		f := put(t, dir, secrets, false, "a", "b", "c")
 		file, err := os.ReadFile(filepath.Join(string(dir), f.Name))
@@ -207,7 +207,7 @@ func TestFault_AtEveryOffset(t *testing.T) {
 // succeeds when it is repeated. Method: fail each request, with and without a copy from an earlier purge.
 func TestPurge_FaultAtEveryRequest(t *testing.T) {
 	testutil.Medium(t)
-	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) { //nolint:thelper // the body of a test
+	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) {
 		for _, hasCopy := range []bool{false, true} {
 			for failing, requests := 1, 1; failing <= requests; failing++ {
 				dir := backupstore.Directory(t.TempDir())
@@ -245,7 +245,7 @@ func TestPurge_FaultAtEveryRequest(t *testing.T) {
 // Claim: a purge does not replace a file with an existing copy that lacks other agents, as release 0.3.0
 // could write, or that is not encrypted. It names the copy, and removes neither file.
 func TestPurge_UnfitCopy(t *testing.T) {
-	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) { //nolint:thelper // the body of a test
+	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) {
 		check := func(copySecrets encryption.Secrets, problem string, agents ...string) {
 			dir := backupstore.Directory(t.TempDir())
 			put(t, dir, secrets, false, "a", "b", "c")
@@ -284,7 +284,7 @@ func (l *lagging) List(ctx context.Context) ([]backupstore.File, error) {
 
 // Claim: if a listing shows a file that another purge has renamed, a purge finds the new name or fails.
 func TestPurge_StaleListing(t *testing.T) {
-	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) { //nolint:thelper // the body of a test
+	eachKind(t, func(t *testing.T, secrets encryption.Secrets, put putFunc) {
 		for stale, want := range map[int]string{2: "c", 1000: "b c"} {
 			dir := backupstore.Directory(t.TempDir())
 			f := put(t, dir, secrets, false, "a", "b", "c")

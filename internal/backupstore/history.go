@@ -55,7 +55,7 @@ func (ls Lines) Failure() (err error) {
 // Successor returns the line that has replaced the given cluster. A cluster is not replaced if it has
 // written a backup since the first backup of the line that continues it.
 func (ls Lines) Successor(cluster string) (Line, bool) {
-	own, _ := ls.find(cluster)
+	own := ls.find(cluster)
 	i := slices.IndexFunc(ls, func(next Line) bool { return next.Continues == cluster && own.Newest.Time().Before(next.First.Time()) })
 	if i < 0 {
 		return Line{}, false
@@ -86,18 +86,19 @@ func (ls Lines) Conflict(cluster string) error {
 	return nil
 }
 
-func (ls Lines) find(cluster string) (Line, bool) {
+// find returns the line of cluster, or the zero Line if the cluster has no backups.
+func (ls Lines) find(cluster string) Line {
 	i := slices.IndexFunc(ls, func(l Line) bool { return l.Cluster == cluster })
 	if i < 0 {
-		return Line{}, false
+		return Line{}
 	}
-	return ls[i], true
+	return ls[i]
 }
 
 // root returns the oldest known ancestor of cluster, which may have no backups left.
 func (ls Lines) root(cluster string) string {
 	for range ls { // the bound ends a cycle
-		line, _ := ls.find(cluster)
+		line := ls.find(cluster)
 		cluster = cmp.Or(line.Continues, cluster)
 	}
 	return cluster

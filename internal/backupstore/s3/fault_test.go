@@ -66,14 +66,15 @@ var faults = map[string]func(context.Context) error{
 // breakAfter returns the response to r, which ends with fault after n bytes of its body. A negative n
 // omits the headers too.
 func breakAfter(r *http.Request, n int, fault func(context.Context) error) (*http.Response, error) {
+	ctx := r.Context()
 	if n < 0 {
-		return nil, fault(r.Context())
+		return nil, fault(ctx)
 	}
 	response := respond(r)
 	if r.Method == http.MethodHead {
 		return response, nil
 	}
-	response.Body = io.NopCloser(io.MultiReader(io.LimitReader(response.Body, int64(n)), readerFunc(func([]byte) (int, error) { return 0, fault(r.Context()) })))
+	response.Body = io.NopCloser(io.MultiReader(io.LimitReader(response.Body, int64(n)), readerFunc(func([]byte) (int, error) { return 0, fault(ctx) })))
 	return response, nil
 }
 

@@ -99,8 +99,9 @@ const MaxLatency = 20 * time.Millisecond
 // MaxStall. An upload may wait one more second for each uploadBytesPerSecond, because a proxy may have
 // buffered it.
 const (
-	MaxDownloadStall, MaxStall = 30 * time.Second, 70 * time.Second
-	uploadBytesPerSecond       = 256 << 10
+	MaxDownloadStall     = 30 * time.Second
+	MaxStall             = 70 * time.Second
+	uploadBytesPerSecond = 256 << 10
 )
 
 // Link is the connection of one process to a bucket. It implements http.RoundTripper.

@@ -137,7 +137,7 @@ func (w *world) checkLimits(ctx context.Context, r *resident) error {
 			defer c.Release(ctx) //nolint:errcheck // on failure, the claim expires with its TTL
 		}
 	}
-	w.count(limitsVerdict, 1)
+	w.count(limitsVerdict)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (w *world) checkStream(ctx context.Context, r *resident, s speech) error {
 				break
 			}
 		}
-		w.count(streamsVerdict, 1)
+		w.count(streamsVerdict)
 	}
 	return nil
 }

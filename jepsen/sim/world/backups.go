@@ -175,7 +175,7 @@ func (w *world) awaitBackup(ctx context.Context) (client.Status, error) {
 			newest, err = backupstore.Choose(ctx, place, backupstore.Query{Cluster: status.ClusterID, Secrets: w.backups.keys.secrets()})
 		}
 		if err == nil && newest.Header.Revision >= saved.Revision {
-			w.count(catchUpVerdict, 1)
+			w.count(catchUpVerdict)
 			return status, nil
 		}
 	}

@@ -95,7 +95,7 @@ func (w *world) drill(ctx context.Context, l *location, o drillOptions) {
 		return err
 	})
 	if during := weather(); during.isHealthy && during.isStill && ctx.Err() == nil {
-		if w.count(succeedsVerdict, 1); err != nil {
+		if w.count(succeedsVerdict); err != nil {
 			w.report(succeedsVerdict, err)
 		}
 	}

@@ -83,7 +83,7 @@ func (w *world) checkChange(c bucket.Change) {
 		w.checkEncrypted(c)
 		return
 	}
-	w.count(intactVerdict, 1)
+	w.count(intactVerdict)
 	f, _ := backupstore.NewFile(c.Name, 0)
 	minAge, isCopy := keepBackups, func(other backupstore.File) bool {
 		return other.Cluster == f.Cluster && !other.IsIncrement() && other.At.Sub(f.At).Abs() <= nameError
@@ -102,7 +102,7 @@ func (w *world) checkEncrypted(c bucket.Change) {
 	if w.backups.keys == nil {
 		return
 	}
-	w.count(encryptedVerdict, 1)
+	w.count(encryptedVerdict)
 	if _, _, _, err := encryption.OpenArchive(bytes.NewReader(c.Data), int64(len(c.Data)), nil); !errors.Is(err, encryption.ErrLocked) {
 		w.report(encryptedVerdict, fmt.Errorf("%s has written %s without encryption", c.Client, c.Name))
 	}
@@ -144,7 +144,7 @@ func (w *world) checkArchiveCount(l life) {
 		}
 	}
 	w.log.Info("full archives", "written", written, "allowed", allowed)
-	if w.count(countVerdict, 1); written > allowed {
+	if w.count(countVerdict); written > allowed {
 		w.report(countVerdict, fmt.Errorf("the nodes have written %d full archives in %s; one is due every %s", written, elapsed.Round(time.Second), archiveEvery))
 	}
 }
@@ -180,7 +180,7 @@ func (w *world) checkForkCondition(ctx context.Context, isForked bool) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
-	w.count(forkVerdict, 1)
+	w.count(forkVerdict)
 	for {
 		status, err := w.backups.resident.conn.Cluster().Status(context.WithoutCancel(ctx))
 		i := slices.IndexFunc(status.Conditions, func(c client.Condition) bool { return c.Name == "backup-forked" })

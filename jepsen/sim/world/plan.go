@@ -146,10 +146,10 @@ func drawFaults(rng *rand.Rand, kindNames []string, duration, maxPause time.Dura
 
 // drawLosses returns one or two losses of the cluster.
 func drawLosses(rng *rand.Rand, duration time.Duration) (faults []Fault) {
-	n := time.Duration(1 + rng.IntN(2))
+	n := 1 + rng.IntN(2)
 	for i := range n {
-		share := (duration / n).Truncate(time.Millisecond)
-		faults = append(faults, Fault{Kind: LoseCluster, At: i*share + between(rng, 0, share/2) + (share / 3).Truncate(time.Millisecond), For: between(rng, 0, share/6)})
+		share := (duration / time.Duration(n)).Truncate(time.Millisecond)
+		faults = append(faults, Fault{Kind: LoseCluster, At: time.Duration(i)*share + between(rng, 0, share/2) + (share / 3).Truncate(time.Millisecond), For: between(rng, 0, share/6)})
 	}
 	return faults
 }

@@ -151,7 +151,7 @@ func (w *world) checkLeftOut(ctx context.Context, l *location, place backupstore
 	if err != nil || !weather().isStill {
 		return err
 	}
-	w.count(leftOutVerdict, 1)
+	w.count(leftOutVerdict)
 	for _, later := range files {
 		isReported := slices.ContainsFunc(omitted, func(f backupstore.File) bool { return f.Name == later.Name })
 		if later.Cluster == f.Cluster && later.To > named.Header.Position.Offset && !isReported {
@@ -168,7 +168,7 @@ func (w *world) choose(ctx context.Context, l *location, place backupstore.Place
 	c, err := backupstore.Choose(ctx, place, q)
 	_, isFork := errors.AsType[*backupstore.ForkError](err)
 	if (err == nil || isFork) && weather().isStill && q.Until.IsZero() {
-		w.count(forkVerdict, 1)
+		w.count(forkVerdict)
 		if wrong := w.checkHistory(ctx, place, files, q, c, err); wrong != nil {
 			w.report(forkVerdict, wrong)
 		}
@@ -190,7 +190,7 @@ func (w *world) choose(ctx context.Context, l *location, place backupstore.Place
 	case q.Until.IsZero() && later >= 0 && weather().isStill:
 		w.report(succeedsVerdict, fmt.Errorf("%s was chosen as the newest backup, but %s has later changes", c.Name, files[later].Name))
 	}
-	return c.File, nil
+	return c.File, nil //nolint:nilerr // c.Unreadable concerns a newer file, which the choice has skipped
 }
 
 // checkHistory checks the result c or fork of choosing a backup among files, without naming a cluster.
@@ -207,7 +207,7 @@ func (w *world) checkHistory(ctx context.Context, place backupstore.Place, files
 	case c.Cluster == source && rehearsed >= 0:
 		return fmt.Errorf("%s was chosen without a warning, although a rehearsal has written %s", c.Name, files[rehearsed].Name)
 	case fork != nil || c.Cluster == source || oldest < 0:
-		return nil
+		return nil //nolint:nilerr // after a rehearsal, the refusal is correct
 	}
 	first, err := backupstore.Describe(ctx, place, files[oldest], q.Secrets)
 	if err == nil && slices.ContainsFunc(files, func(f backupstore.File) bool { return f.Cluster == source && f.At.Sub(first.Time()) > nameError }) {

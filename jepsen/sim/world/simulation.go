@@ -68,9 +68,9 @@ func (s *simulation) add(r Result) {
 	s.result = Result{Verdicts: append(s.result.Verdicts, r.Verdicts...), Ops: s.result.Ops + r.Ops, Virtual: s.result.Virtual + r.Virtual}
 }
 
-// count records that the named check has examined n items.
-func (s *simulation) count(name string, n int) {
-	s.add(Result{Verdicts: []check.Verdict{{Name: name, Checked: n}}})
+// count records that the named check has examined one more item.
+func (s *simulation) count(name string) {
+	s.add(Result{Verdicts: []check.Verdict{{Name: name, Checked: 1}}})
 }
 
 // live runs the cluster for one life of the plan, and returns the bucket as it was when the clients'
