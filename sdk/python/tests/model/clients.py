@@ -8,9 +8,15 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import pathlib
 import socket
 import threading
 from typing import Any
+
+from model import hostclock
+
+if "CLOCK_OFFSET" in os.environ:
+    hostclock.follow(pathlib.Path(os.environ["CLOCK_OFFSET"]))
 
 
 def address() -> tuple[str, int]:
@@ -37,7 +43,7 @@ class Pool:
 
     async def send(self, message: dict[str, Any]) -> Any:
         """Send a message on an idle connection if there is one, and return the response."""
-        self.in_flight[ended := threading.Event()] = message["run"]
+        self.in_flight[ended := threading.Event()] = message.get("run", "")
         try:
             is_reused = bool(self.idle)
             reader, writer = self.idle.pop() if is_reused else await asyncio.open_connection(*address())

@@ -1,146 +1,73 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The outside world: a server that receives the calls of steps, chooses how they end, and records the history."""
+"""The outside world: a server that receives one JSON message per line from the programs, and responds to each."""
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import json
-import random
 import socketserver
 import threading
-import time
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from collections.abc import Callable
 from typing import Any
 
-import programs
-from programs import Declined, Node, show
-
-ENDS = {"value": 70, "broken": 12, "declined": 10, "unrecordable": 3, "hang": 5}
-SUCCESSES = ("value", "hang")
+Handler = Callable[[dict[str, Any]], Any]
 
 
-@dataclass
-class Call:
-    receipt: int
-    pid: int
-    execution: str
-    attempt: str
-    item: str
-    time: float
-    end: str
-    value: int
-
-    def outcome(self) -> str:
-        """Return the outcome that the program must see if this call ends its step."""
-        errors = {
-            "declined": Declined(self.receipt, key="[hidden]"),
-            "broken": ConnectionResetError(f"receipt {self.receipt}"),
-        }
-        return show(errors.get(self.end, [self.receipt, programs.VALUES[self.value]]))
+class Closed(Exception):
+    """The plan has ended, so a held call gets no response."""
 
 
-@dataclass
-class History:
-    """The events of one step or question."""
-
-    node: Node = field(default_factory=dict)
-    calls: list[Call] = field(default_factory=list)
-    seen: list[str] = field(default_factory=list)  # the outcome that each execution saw
-    codes: list[str] = field(default_factory=list)  # the version of the code in each of these executions
-    paths: list[str] = field(default_factory=list)  # the path that each execution took through a race or wait_for
-    sleeps: list[float] = field(default_factory=list)  # times just before executions reached the long sleep
-    is_stuck: bool = False  # other runs made no progress while this node blocked the loop
-    answers: list[str] = field(default_factory=list)  # results that a person gave
-    doubts: list[Call] = field(default_factory=list)  # calls whose outcome a person had to supply or repeat
-    retries: set[object] = field(default_factory=set)  # the attempts and errors to which a person answered "again"
-
-
-class Handler(socketserver.StreamRequestHandler):
+class _Connection(socketserver.StreamRequestHandler):
     server: World
+    disable_nagle_algorithm = True
 
     def handle(self) -> None:
-        with contextlib.suppress(ConnectionError, json.JSONDecodeError):  # the caller was killed or cancelled
+        with contextlib.suppress(ConnectionError, json.JSONDecodeError, Closed):  # the caller was killed or cancelled
             for line in self.rfile:
-                message = json.loads(line)
-                response = self.server.call(message) if message["kind"] == "call" else self.server.record(message)
-                self.wfile.write(json.dumps(response).encode() + b"\n")
+                self.wfile.write(json.dumps(self.server.dispatch(json.loads(line))).encode() + b"\n")
 
 
 class World(socketserver.ThreadingTCPServer):
-    daemon_threads, request_queue_size = True, 128
+    """Calls ``handler`` for each message while it holds ``lock``. The handler's first exception ends the plan."""
 
-    def __init__(self, seed: int) -> None:
-        self.seed, self.lock = seed, threading.Condition()
-        self.runs: dict[str, dict[str, History]] = collections.defaultdict(lambda: collections.defaultdict(History))
-        self.counts = collections.Counter[str]()
-        self.receipts = 0
-        self.callers = collections.Counter[int]()  # the calls in flight, by process
-        self._held, self._stopping = set[int](), set[int]()  # processes
-        super().__init__(("127.0.0.1", 0), Handler)
+    daemon_threads, request_queue_size = True, 256
 
-    def count(self, name: str, number: int = 1) -> None:
-        with self.lock:
-            self.counts[name] += number
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), _Connection)
+        self.lock = threading.Condition()
+        self.handler: Handler = lambda _: None
+        self.error: Exception | None = None
+        self._is_closed = False
+        self._thread = threading.Thread(target=self.serve_forever, args=(0.02,))
+        self._thread.start()
 
-    def call(self, message: dict[str, Any]) -> dict[str, Any]:
-        """Record a call, wait for a random time, and return how the call ends."""
-        pid, node = message["pid"], message["node"]
+    def dispatch(self, message: dict[str, Any]) -> Any:
+        """Return the handler's response to a message."""
         with self.lock:
-            history = self.runs[message["run"]][message["key"]]
-            rng = random.Random(f"{self.seed} {message['run']} {message['key']} {len(history.calls)}")
-            [end] = rng.choices(list(ENDS), list(ENDS.values())) if node["kind"] == "step" else ["value"]
-            self.receipts, history.node = self.receipts + 1, node
-            value = rng.randrange(len(programs.VALUES))
-            call = Call(self.receipts, pid, message["execution"], message["attempt"], message["item"], time.time(), end, value)
-            history.calls.append(call)
-            self.count("calls")
-            self.count("decorated calls", node.get("decorated", False))
-            self.count("identical parallel calls", node["kind"] == "twins")
-            self.count("calls on a reused connection", message.get("reused", False))
-            self.callers[pid] += 1
-            self.lock.notify_all()
-        time.sleep(3 * programs.TIMEOUT if end == "hang" else rng.uniform(0, 0.2))
-        with self.lock:
-            self.lock.wait_for(lambda: pid not in self._held)
-            self.callers[pid] -= 1
-            if pid in self._stopping:
-                call.end = rng.choice([end, "interrupted"])
-                self.count("calls that SIGTERM interrupted" if call.end == "interrupted" else "calls that ended after SIGTERM")
-        return {"end": call.end, "receipt": call.receipt, "value": value}
-
-    def record(self, message: dict[str, Any]) -> None:
-        """Record an event that an execution reports."""
-        with self.lock:
-            history = self.runs[message["run"]][message["key"]]
-            if message["kind"] == "outcome":
-                if history.calls and history.codes and history.codes[-1] != message["code"]:
-                    self.count(f"{'sleeps' if history.sleeps else 'steps'} replayed after a change to {message['code']} code")
-                history.seen.append(message["outcome"])
-                history.codes.append(message["code"])
-            elif message["kind"] == "path":
-                name = f"{history.node['kind']} ended by {message['path'].split()[0]}"
-                name += " before a long sleep" if (history.node.get("sleep") or 0) > 1 else ""
-                self.count("replays of a race or wait_for" if history.paths else name)
-                history.paths.append(message["path"])
-            elif message["kind"] == "sleep":
-                history.sleeps.append(message["time"])
-            else:
-                history.is_stuck |= message["is_stuck"]
-                self.count("blocks beside calls of other runs" if message["others"] else "blocks")
-
-    @contextlib.contextmanager
-    def stopping(self, pid: int) -> Iterator[None]:
-        """Hold the calls of a process while the block sends SIGTERM. Afterwards half of its calls fail, as if a child died."""
-        with self.lock:
-            self._held.add(pid)
-        try:
-            yield
-        finally:
-            with self.lock:
-                self._held.remove(pid)
-                self._stopping.add(pid)
+            try:
+                if self.error is None and not self._is_closed:
+                    self.lock.notify_all()
+                    return self.handler(message)
+            except Closed:
+                raise
+            except Exception as error:
+                self.error = self.error or error
+            finally:
                 self.lock.notify_all()
+            return self.hold(lambda: False)
+
+    def hold(self, is_released: Callable[[], object]) -> None:
+        """Keep a handler waiting until a condition is true. Code that makes it true calls ``lock.notify_all``."""
+        self.lock.wait_for(lambda: self._is_closed or is_released())
+        if self._is_closed:
+            raise Closed
+
+    def close(self) -> None:
+        with self.lock:
+            self._is_closed = True
+            self.lock.notify_all()
+        self.shutdown()
+        self._thread.join()
+        self.server_close()

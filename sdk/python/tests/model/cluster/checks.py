@@ -12,8 +12,8 @@ import math
 from dataclasses import dataclass
 from typing import Any
 
-from programs import LONG_SLEEP, TIMEOUT, Node, keys_of
-from world import SUCCESSES, Call, History
+from model.cluster.history import SUCCESSES, Call, History
+from model.cluster.programs import LONG_SLEEP, TIMEOUT, Node, keys_of
 
 
 @dataclass

@@ -16,10 +16,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from clients import POOL, send
-from programs import LONG_SLEEP, SECRET, SHORT_SLEEP, VALUES, Declined, Node, keys_of, show
-
 from hawserdb import durable
+from model.clients import POOL, send
+from model.cluster.programs import LONG_SLEEP, SECRET, SHORT_SLEEP, VALUES, Declined, Node, keys_of, show
 
 CODE = os.environ.get("CODE", "new")
 BLOCK_TIMEOUT = 90  # seconds

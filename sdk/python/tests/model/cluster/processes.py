@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import os
-import pathlib
 import secrets
 import signal
 import subprocess
@@ -14,6 +13,8 @@ import sys
 import time
 
 from hawserdb import dev, testing
+from model.process import Process
+from model.stage import Stage
 
 NODES = ["n1", "n2", "n3"]
 TEAMS = {"w1": "pair", "w2": "pair", "w3": "solo"}  # no other worker can take the runs of w3
@@ -22,8 +23,9 @@ WORKER = [sys.executable, "-X", "faulthandler", "-m", "hawserdb.durable"]
 
 
 class Processes:
-    def __init__(self, folder: pathlib.Path, world: int) -> None:
-        self.folder, self.running, self.killed = folder, dict[str, subprocess.Popen[bytes]](), set[int]()
+    def __init__(self, stage: Stage) -> None:
+        folder = stage.folder
+        self.stage, self.running, self.killed = stage, dict[str, Process](), set[int]()
         self.stopped = set[int]()  # the processes that were stopped by SIGTERM
         self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
@@ -40,39 +42,35 @@ class Processes:
             ]
             for name, (client, peer, gossip, http) in at.items()
         }
-        self._commands |= {name: [*WORKER, "work", "workflows", "--ttl", "2"] for name in TEAMS}
-        path = os.pathsep.join(str(pathlib.Path(file).parents[up]) for file, up in ((dev.__file__, 1), (__file__, 0)))
-        self._environment = {**os.environ, "WORLD": str(world), "PYTHONPATH": path}
+        self._commands |= {name: [*WORKER, "work", "model.cluster.workflows", "--ttl", "2"] for name in TEAMS}
 
     def start(self, name: str) -> None:
-        more = {"TEAM": TEAMS[name], "CODE": self.code[name], "HAWSER_URL": self.url} if name in TEAMS else {}
-        with (self.folder / f"{name}.log").open("ab") as log:
-            self.running[name] = subprocess.Popen(self._commands[name], env=self._environment | more, stdout=log, stderr=log)
+        more = {"TEAM": TEAMS[name], "CODE": self.code[name]} if name in TEAMS else {}
+        self.running[name] = self.stage.start(name, self._commands[name], env={"HAWSER_URL": self.url, **more})
 
     def kill(self, name: str) -> None:
         process = self.running[name]
         self.killed.add(process.pid)
         process.kill()
-        process.wait()
         self.exits.setdefault(process.pid, time.time())
 
     def terminate(self, name: str) -> None:
         """Send SIGTERM to a worker, and wait until the worker has logged that it drains."""
-        process, log = self.running[name], self.folder / f"{name}.log"
+        process = self.running[name]
         self.stopped.add(process.pid)
-        size, deadline = log.stat().st_size, time.monotonic() + STOP_TIMEOUT
+        size, deadline = process.log.stat().st_size, time.monotonic() + STOP_TIMEOUT
         process.terminate()
-        while b"SIGTERM" not in log.read_bytes()[size:] and process.poll() is None:
+        while b"SIGTERM" not in process.log.read_bytes()[size:] and process.is_alive:
             assert time.monotonic() < deadline, f"{name} ignores SIGTERM"
             time.sleep(0.02)
 
     def await_exit(self, name: str) -> None:
         process = self.running[name]
-        assert process.wait(STOP_TIMEOUT) == 0, f"{name} exited with {process.returncode} after SIGTERM"
+        assert process.wait(STOP_TIMEOUT) == 0, f"{name} exited with {process.code} after SIGTERM"
         self.exits[process.pid] = time.time()
 
     def freeze(self, name: str) -> None:
-        self.running[name].send_signal(signal.SIGSTOP)
+        os.kill(self.running[name].pid, signal.SIGSTOP)  # a worker's renewer continues, and must notice
 
     def heal(self, name: str) -> None:
         process = self.running[name]
@@ -81,21 +79,17 @@ class Processes:
                 self.code[name] = "new" if self.code[name] == "old" else "old"
             self.start(name)
         else:
-            process.send_signal(signal.SIGCONT)
+            process.resume()
 
     def check(self) -> None:
         for name, process in list(self.running.items()):
-            code = process.poll()
+            code = process.code
             assert code is None or process.pid in self.killed | self.stopped, f"{name} exited unexpectedly with {code}"
 
     def abort_workers(self) -> None:
         """Abort the workers so that each writes the stacks of its threads to its log."""
         for name in TEAMS:
             subprocess.run(["ps", "-L", "-o", "tid,stat,wchan:30", "-p", str(self.running[name].pid)], check=False)
-            self.running[name].send_signal(signal.SIGABRT)
-            self.running[name].send_signal(signal.SIGCONT)
+            os.kill(self.running[name].pid, signal.SIGABRT)
+            self.running[name].resume()
             self.running[name].wait(60)
-
-    def close(self) -> None:
-        for name in self.running:
-            self.kill(name)

@@ -10,8 +10,8 @@ import threading
 from collections.abc import Iterator
 from typing import TypeVar
 
-from processes import NODES, TEAMS, Processes
-from world import World
+from model.cluster.history import World
+from model.cluster.processes import NODES, TEAMS, Processes
 
 T = TypeVar("T")
 

@@ -15,11 +15,10 @@ from concurrent.futures import Future
 from typing import Any
 from unittest import mock
 
-from programs import Line, show
-from world import World
-
 from hawserdb import Hawser, HawserError, durable
 from hawserdb.calls import in_thread
+from model.cluster.history import World
+from model.cluster.programs import Line, show
 
 NUMBER = "Number for "  # the prefix of the programs' questions
 

@@ -1,64 +1,39 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Random durable runs, while nodes and workers are killed and frozen, and workers are stopped and redeployed.
-
-TEST_SEED determines the programs, the outcomes of calls and the faults, but not the timing.
-TEST_MODEL_SECONDS is the time for which faults are injected. Each minute uses a new cluster and the next seed.
-"""
+"""One round: it starts runs and injects faults for some seconds, and then checks all runs."""
 
 from __future__ import annotations
 
 import collections
 import contextlib
 import json
-import os
-import pathlib
 import random
-import shutil
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from typing import Any
 
-import programs
-from checks import Owners, check_failures, check_invariants, check_run
-from faults import Faults
-from person import Person
-from processes import NODES, TEAMS, Processes
-from seed import chosen_seed
-from workflows import workflows
-from world import World
-
 from hawserdb import Hawser
 from hawserdb.calls import in_thread
+from model.cluster import programs
+from model.cluster.checks import Owners, check_failures, check_invariants, check_run
+from model.cluster.faults import Faults
+from model.cluster.history import World
+from model.cluster.person import Person
+from model.cluster.processes import NODES, TEAMS, Processes
+from model.cluster.workflows import workflows
+from model.stage import Stage
 
 MAX_ACTIVE = 8  # runs
-ROUND = 60  # seconds
-STALL = float(os.environ.get("TEST_MODEL_STALL", "180"))  # seconds without a call after which unfinished runs are stuck
-
-
-def test_the_world_sees_what_the_contract_promises(tmp_path: pathlib.Path) -> None:
-    seed, seconds = chosen_seed(), float(os.environ.get("TEST_MODEL_SECONDS", "10"))
-    end, total = time.monotonic() + seconds, collections.Counter[str]()
-    while (left := end - time.monotonic()) > 0:
-        folder = tmp_path / str(seed)
-        folder.mkdir()
-        print(f"TEST_SEED={seed}, logs in {folder}", flush=True)  # noqa: T201
-        with contextlib.ExitStack() as stack:
-            total += Round(seed, folder, stack).play(min(left, ROUND))
-        print(dict(sorted(total.items())), flush=True)  # noqa: T201
-        shutil.rmtree(folder)
-        seed += 1
+STALL = 180  # seconds without a call after which unfinished runs are stuck
 
 
 class Round:
-    def __init__(self, seed: int, folder: pathlib.Path, stack: contextlib.ExitStack) -> None:
-        self.seed, self.stack = seed, stack
+    def __init__(self, seed: int, stage: Stage, stack: contextlib.ExitStack) -> None:
+        self.seed, self.stage, self.stack = seed, stage, stack
         self.background: list[Future[None]] = []
-        self.world = stack.enter_context(World(seed))
-        self.in_background(self.world.serve_forever, 0.05, stop=self.world.shutdown)
-        self.processes = stack.enter_context(contextlib.closing(Processes(folder, self.world.server_address[1])))
+        self.world, self.processes = World(seed, stage), Processes(stage)
         for name in [*NODES, *TEAMS]:
             self.processes.start(name)
         self.hawser = stack.enter_context(Hawser(self.processes.url, timeout=120))
@@ -73,7 +48,7 @@ class Round:
         self.stack.callback(wait, [future])
         self.stack.callback(stop)
 
-    def play(self, seconds: float) -> collections.Counter[str]:
+    def play(self, seconds: float) -> None:
         self.hawser.agent("runs-begin").save({})
         with self.hawser.watch() as events:
             self.hawser.agent("runs-begin").save({}, overwrite=True)
@@ -85,11 +60,12 @@ class Round:
         for team in set(TEAMS.values()):
             self.in_background(self.faults.disturb_workers, team, stop=self.faults.ended.set)
         self.drive_runs(time.monotonic() + seconds)
-        for faults in self.background[1:]:
+        for faults in self.background:
             faults.result()
         self.check_results(self.grants(cursor))
         self.processes.check()
-        return self.world.counts + collections.Counter({"runs": len(self.programs), "runs with a new argument": len(self.coupons)})
+        self.stage.count("runs", len(self.programs))
+        self.stage.count("runs with a new argument", len(self.coupons))
 
     def drive_runs(self, end: float) -> None:
         """Start runs until a time, then end the faults and wait until all runs have finished."""
@@ -102,6 +78,7 @@ class Round:
                 self.processes.abort_workers()
             assert is_progressing, str({run: self.hawser.agent(f"runs/{run}").load() for run in unfinished})
             self.processes.check()
+            self.stage.check()
             for future in filter(Future.done, self.background):
                 future.result()
             for run in unfinished:

@@ -1,0 +1,35 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The invariants that the model test checks, and their violations."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Iterable
+
+
+class Invariant(enum.Enum):
+    """A promise of the product. README.md states each one."""
+
+    IDENTITY = 1
+    ONCE = 2
+    MESSAGES = 3
+    PROGRESS = 4
+    QUESTIONS = 5
+    LIMITS = 6
+    ISOLATION = 7
+    STATE = 8
+    TRANSPARENCY = 9
+    STREAMS = 10
+    RESTORES = 11
+    COST = 12
+
+
+class Violation(Exception):
+    """A broken invariant. ``facts`` are single words about the failed operation, which identify a known failure."""
+
+    def __init__(self, invariant: Invariant, check: str, message: str, facts: Iterable[str] = ()) -> None:
+        super().__init__(message)
+        self.check = f"{invariant.name.lower()}/{check}"
+        self.facts = frozenset(facts)

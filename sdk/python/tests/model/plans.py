@@ -1,0 +1,37 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Plans, and the subjects that generate and play them."""
+
+from __future__ import annotations
+
+import importlib
+import random
+from types import ModuleType
+from typing import Any
+
+Plan = dict[str, Any]
+
+# The packages that generate plans, each with its share of an exploration. README.md describes their interface.
+SUBJECTS = {"runs": 8, "limits": 3, "served": 3, "graphs": 3, "costs": 1, "cluster": 0}
+
+
+class Invalid(Exception):
+    """A plan cannot be played, because the shrinker has removed a part that another part needs."""
+
+
+def subject(name: str) -> ModuleType:
+    """Return the package of a subject."""
+    if name not in SUBJECTS:
+        raise ValueError(f"there is no subject {name!r}; the subjects are {', '.join(SUBJECTS)}")
+    return importlib.import_module(f"model.{name}")
+
+
+def prepare(name: str) -> None:
+    """Build or import everything that the plans of a subject share."""
+    getattr(subject(name), "prepare", lambda: None)()
+
+
+def generate(name: str, seed: int) -> Plan:
+    """Return the plan of a seed."""
+    return {"subject": name, **subject(name).generate(random.Random(f"{name} {seed}"))}
