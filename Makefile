@@ -37,7 +37,7 @@ MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest c
 # The model SDKs in sdktest have 250,000 lines of generated code. These targets compile them without
 # optimisation, and with the same flags, so that a cold CI compiles them once.
 SDK_FLAGS := $(foreach owner,openai anthropics,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
-lint vet frameworks frameworks-short: GOFLAGS += $(SDK_FLAGS)
+lint frameworks: GOFLAGS += $(SDK_FLAGS)
 
 export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
@@ -64,11 +64,16 @@ demo: build ## build, kill a leader and an agent's owner, and verify every versi
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
 test: ## run the quick tests of every package
-	@bash .ci/test -short ./...
+	@bash .ci/test quick
 
-long: ## run the medium and long tests too: half an hour
-	$(MAKE) medium long-some LONG_SHARE=1/1
+long: ## run the medium and long tests too: half an hour (LONG_SHARE=1/12 runs only a twelfth of the long tests)
+ifdef LONG_SHARE
+	@bash .ci/test long $(LONG_SHARE)
+else
+	@bash .ci/test medium
+	@bash .ci/test long 1/1
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
+endif
 
 race: ## run the tests of the concurrent packages under the race detector
 	@bash .ci/race $(RACE_SHARE)
@@ -90,17 +95,22 @@ fmt: $(LINT) ## format the code (gofumpt, gci)
 python: ## check and test the Python package
 	bash .ci/python '$(PYTHON_DIR)'
 
+model: ## play generated plans against real workers, PLANS of each subject, or for MINUTES
+	bash .ci/model '$(PYTHON_DIR)'
+
 typescript: ## check and test the TypeScript package
 	bash .ci/typescript '$(CACHE)hawser-node'
 
-frameworks: ## test the adapters for agent frameworks, also while leaders are killed
+frameworks: ## test the adapters for agent frameworks, also while leaders are killed (SHORT=1 or NEWEST=1)
 	bash .ci/frameworks '$(PYTHON_DIR)'
 
 console: ## check the web console, and test it in Chromium
 	bash .ci/console
 
 docs: ## build the manual's site into dist/site (needs Python and Node.js)
-	bash .ci/docs '$(PYTHON_DIR)'
+	cd tools/site && npm ci --no-audit --no-fund
+	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tools/site/requirements.txt); \
+	cd tools/site; "$$tools/bin/python" -B build.py
 
 # Without a PostgreSQL they fail, unless HAWSER_SKIP_POSTGRES=1. With -v, so that what
 # was skipped says so; they mostly wait for a time to live, so some at once.
@@ -144,13 +154,12 @@ include trials.mk
 # Steps of `make check`.
 
 medium: # run the quick and the medium tests
-	@bash .ci/medium
+	@bash .ci/test medium
 
+# The test of the git URL installs the last commit.
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
-	bash .ci/install '$(PYTHON_DIR)'
-
-long-some: # run LONG_SHARE (1/12) of the long tests
-	@bash .ci/long $(or $(LONG_SHARE),1/12)
+	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
+	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 tests/test_install.py
 
 fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/4) of the packages, with a fixed number of inputs
 	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/4)
@@ -161,11 +170,6 @@ jepsen-short: # run jepsen with the commit's seed
 # An interrupt lets jepsen clean up.
 AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after=20 240)
 
-jepsen-short-runs: jepsen-short
-
-frameworks-short: # test the adapters, without the tests that take longest
-	bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200 and not graph_tests'
-
 kubernetes-short: # run the Kubernetes scenarios that cover the most in a few minutes
 	$(MAKE) kubernetes SCENARIOS='install restart lost_majority'
 
@@ -173,12 +177,13 @@ tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...
 	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
 
-tidy-check: # fail if a go.mod or go.sum is not tidy
+# os/arch pairs that ./cmd/hawser must build for, without cgo.
+CROSS := darwin/arm64 windows/amd64
+
+source-check: # check that the modules are tidy, the generated code is current, and hawser compiles for other systems
 	$(GO) mod tidy -diff
 	@for module in $(MODULES); do (set -x; $(GO) -C $$module mod tidy -diff); done
 	$(GO) mod verify
-
-proto-check: # fail if the generated code is not what the .proto files say
 	@fresh=$$(mktemp -d); trap 'rm -rf "$$fresh"' EXIT; \
 	(cd tools && $(GO) run ./protogen -out "$$fresh" -module $(MODULE) -I ../api -I ../cluster/peer/peerpb $(PROTOS)); \
 	for dir in $(GENERATED_DIRS); do \
@@ -186,36 +191,16 @@ proto-check: # fail if the generated code is not what the .proto files say
 			{ echo "generated code under $$dir is out of date: run 'make proto' and commit the result"; exit 1; }; \
 	done; \
 	echo "generated code of $(words $(PROTOS)) .proto files is up to date"
+	@$(GO) -C tools build -o $(TOOLS_DIR)/crosscheck ./crosscheck
+	@for target in $(CROSS); do $(TOOLS_DIR)/crosscheck $$target ./cmd/hawser; done
 
 alerts: # check and test the alerts for Prometheus (needs promtool, of Debian's package prometheus)
 	cd deploy/packaging/prometheus && $(PROMTOOL) check rules ../../hawser/files/hawser.rules.yaml && $(PROMTOOL) test rules hawser.rules.test.yaml
 
-# os/arch pairs that ./cmd/hawser must build for, without cgo.
-CROSS := darwin/arm64 windows/amd64
-
-cross: # check that ./cmd/hawser compiles for other systems
-	@$(GO) -C tools build -o $(TOOLS_DIR)/crosscheck ./crosscheck
-	@for target in $(CROSS); do $(TOOLS_DIR)/crosscheck $$target ./cmd/hawser; done
-
-# Parts of `make lint` and `make test`.
-
-fmt-check: $(LINT) # fail if a file is not formatted
-	$(LINT) fmt --diff ./...
-	@for module in $(MODULES); do (set -x; cd $$module && $(LINT) fmt --config '$(CURDIR)/.golangci.yml' --diff ./...); done
-
-vet: # run go vet
-	$(GO) vet ./...
-	@for module in $(MODULES); do (set -x; $(GO) -C $$module vet ./...); done
-
-deps-check: # hold the imports and the pins to the picture in ARCHITECTURE.md
-	$(GO) test -count=1 -v -run '^TestDependencies' ./internal/testutil/repotest
-
 # Files that are generated and committed.
 
-costs: # write down what saves and restores cost now; a test holds later changes to it
+costs: # record the costs of saves and restores for TestCosts, and update the tables of docs/performance.md from them
 	$(GO) test -count=1 -run '^TestCosts$$' ./client ./fsm ./cluster/consensus -args -costs.write
-
-scaling: # write the tables of docs/performance.md anew from the measured costs
 	$(GO) -C tools test -count=1 -run '^TestPage$$' ./capacity -args -write
 
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)
@@ -249,12 +234,6 @@ wheel: # build the Python package, and the program hawser in a package for this 
 
 images: # build the container images of the program and of the example agents, for this machine
 	$(PYTHON) deploy/packaging/images.py
-
-vuln: # look up known vulnerabilities (needs the internet, so not part of check)
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.1.4 ./...
-
-modules: # list the modules beside the root module
-	@echo $(MODULES)
 
 $(LINT):
 	@echo "building golangci-lint into $(TOOLS_DIR): minutes the first time, once"

@@ -1,15 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs none of them.
+# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs only `sim`.
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
 # The commit of the release from which `make operator` upgrades: 0.3.0.
 RELEASED ?= 3e359e39
-
-.PHONY: sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers bench-python frameworks-newest neighbours growth increments large-store clusters queues streams cluster-costs console-large
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
 	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
@@ -32,33 +29,16 @@ drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3
 outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes tools/bench/results/outages.md
 	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/tools/bench/results/outages.md
 
-pool: ## cut off one of 5 processes that run 1,000 agents, and measure how soon the agents run again
+fleet: ## cut off one of 5 processes with 1,000 agents, kill one of MEMBERS (20) with AGENTS (10000), and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
-
-fleet: ## kill one of MEMBERS (20) processes that run AGENTS (10000) agents, and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool_Processes$$' ./client/agent -args -fleet.agents=$(or $(AGENTS),10000) -fleet.members=$(or $(MEMBERS),20) -fleet.nodes=3
 
 takeover: ## kill the owner of an agent TRIALS (50) times, and judge how soon its successor saves, or does the next step
 	$(GO) test -count=1 -v -timeout 60m -run '^TestTakeover_Trials$$' ./cmd/hawser -args -takeover.trials=$(or $(TRIALS),50)
 	$(GO) test -count=1 -v -timeout 60m -run '^TestRun_CrashToNextStep$$' ./client/agent -args -crash.trials=$(or $(TRIALS),50)
 
-claims-judge: ## kill and freeze the owners of agents for DURATION (2m), and check who has saved
-	$(GO) run ./jepsen -duration $(or $(DURATION),2m) -workloads claims,leases -faults kill-client,pause-client
-
-bank: ## move money between agents while processes and nodes are killed, for DURATION (2m)
-	$(GO) run ./jepsen -duration $(or $(DURATION),2m) -workloads bank -faults kill-client,kill-one,kill-leader
-
-messages: ## send COUNT (10000) messages through three agents whose processes are killed at random, each once
-	$(GO) test -count=1 -v -timeout 60m -run '^TestMessages_Pipeline$$' ./cluster -args -pipeline.processes -pipeline.messages=$(or $(COUNT),10000)
-
-examples-soak: ## move money between agents and PostgreSQL while everything is killed, for DURATION (60s)
-	$(GO) -C examples/postgres test -count=1 -v -timeout 60m -run '^TestSoak$$' . -args -soak.duration=$(or $(DURATION),60s)
-
 failover: ## kill, freeze, stop and cut off the leader TRIALS (30) times each, and judge the gaps in writes
 	$(GO) test -count=1 -v -timeout 60m -run '^TestFailover_' ./cmd/hawser -args -failover.trials=$(or $(TRIALS),30)
-
-calm: ## an idle, a loaded and a starved cluster for DURATION (10m) each, without an election
-	$(GO) test -count=1 -v -timeout 90m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),10m)
 
 alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minute (needs Debian's package prometheus)
 	$(GO) build -o bin/badsave ./deploy/packaging/prometheus/badsave
@@ -80,9 +60,6 @@ bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; 
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL and DBOS, ROUNDS (3) times; ONLY=states selects
 	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
-
-frameworks-newest: ## test the adapters with the newest release of each framework for Python and JavaScript
-	NEWEST=1 bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
 
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \

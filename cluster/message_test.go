@@ -441,7 +441,8 @@ func (w *worker) step(ctx context.Context, own *client.Claim) error {
 
 // Claim: every message that passes through three agents is in each agent's state exactly once,
 // although owners are interrupted at any point, lose their claims, and the cluster loses its
-// leader. "make messages" sends 10,000 messages and kills the owners' processes.
+// leader. The flag -pipeline.processes kills the owners' processes, and -pipeline.messages sets the
+// number of messages.
 func TestMessages_Pipeline(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

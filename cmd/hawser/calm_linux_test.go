@@ -27,7 +27,7 @@ var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestC
 
 // Claim: only the loss of a leader causes an election. Idle time, load, a disk that stalls for a
 // second and CPU starvation cause none. Method: check that the term and the leader are unchanged
-// after each of these conditions. `make calm` runs each condition for ten minutes.
+// after each of these conditions. -calm.duration=10m runs each condition for ten minutes.
 func TestCalm(t *testing.T) {
 	testutil.Long(t)
 	starved := min(*calmDuration, time.Minute)
@@ -49,7 +49,7 @@ func TestCalm(t *testing.T) {
 		{"machine starved", func(t *testing.T, _ int) bool {
 			t.Helper()
 			if starved < time.Minute {
-				t.Skip("SKIPPED: starves the tests of other packages too; make calm does it")
+				t.Skip("SKIPPED: starves the tests of other packages too; run it with -calm.duration=1m or more")
 			}
 			hogs := startHogs(t, 8*runtime.NumCPU())
 			f.hawserFor(t, starved, "bench", "save", "--clients", "4", "--size", "1024")

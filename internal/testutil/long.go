@@ -17,7 +17,7 @@ func Medium(t testing.TB) {
 }
 
 // Long marks a test that needs more than eight seconds. CI runs a subset of these tests, one at a
-// time. Call Long directly in the test function, where .ci/long finds it.
+// time. Call Long directly in the test function, where .ci/test finds it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // an environment variable is needed, because go test has only one flag like -short
@@ -26,7 +26,7 @@ func Long(t testing.TB) {
 }
 
 // Trial marks a drill or measurement that has its own target in trials.mk. Only that target runs
-// it, because .ci/long searches for calls of [Long].
+// it, because .ci/test searches for calls of [Long].
 func Trial(t testing.TB) {
 	t.Helper()
 	Long(t)
