@@ -189,6 +189,9 @@ func (c Config) Validate() error {
 	if c.BootstrapExpect == 0 && len(c.Join) == 0 {
 		addErr("--bootstrap-expect or --join is required: use --bootstrap-expect to bootstrap a cluster (1 for a single node), or --join to join one")
 	}
+	if c.Tuning.TestClock && (!c.isStandalone() || !listener.IsLoopback(c.ClientAddr) || !listener.IsLoopback(c.HTTPAddr)) {
+		addErr("test clock: requires a single node whose addresses are all on loopback; use \"hawser dev --test-clock\"")
+	}
 	if err := c.Backup.Validate(); err != nil {
 		errs = append(errs, err)
 	}
@@ -338,6 +341,9 @@ type Tuning struct {
 	// Alone declares that no other node will join. The node then saves idle CPU time: it gossips
 	// and checks its leader less often, and expires leases up to 0.1 s later.
 	Alone bool
+	// TestClock lets an administrator move the cluster's time forward. It replaces Wall, and
+	// requires a single node on loopback whose data directory has never been used without it.
+	TestClock bool
 }
 
 // systemClock is the default of Tuning.Wall.

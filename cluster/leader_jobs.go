@@ -25,7 +25,7 @@ func (n *Node) startJobs() {
 	n.alerts.Tokens, n.alerts.Pacer, n.webhook.File = n.guard.ExpiringTokens, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	n.alerts.Waits = n.health
 	n.jobs = leader.Start(leader.Config{
-		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, Logger: n.log,
+		Await: n.proposer.AwaitTerm, Submit: n.proposer.Submit, View: n.machine.View, Now: n.now, NextJump: n.testClock.nextJump, Logger: n.log,
 	}, leader.Jobs{
 		"janitor":  n.janitor.Run,
 		"sweeper":  gc.Sweep,

@@ -100,6 +100,7 @@ type Node struct {
 
 	replica      *replica
 	clock        *propose.Clock
+	testClock    *testClock // nil unless Tuning.TestClock is set
 	proposer     *propose.Proposer
 	reads        *readindex.Indexer
 	checkpoints  *catchup.RPCServer

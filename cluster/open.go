@@ -55,6 +55,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openDirectory(ctx); err != nil {
 		return err
 	}
+	if err := n.openTestClock(); err != nil {
+		return err
+	}
 	if err := n.openEncryption(ctx); err != nil {
 		return err
 	}

@@ -81,6 +81,7 @@ var routes = []route{
 	on("GET", "/v1/cluster", "Status", http.StatusOK, "Show this node and its cluster", (*Server).status),
 	on("GET", "/v1/cluster/history", "History", http.StatusOK, "List the history of automatic changes to nodes and agents", (*Server).moments),
 	on("GET", "/v1/cluster/trend", "Trend", http.StatusOK, "Show save counts, save latency and disk usage for the last day", (*Server).trend),
+	on("POST", "/v1/clock/advance", "AdvanceClock", http.StatusOK, "Move the time of a node with a test clock forward", (*Server).advanceClock, hawser.CodeRefused, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/waiting", "ListWaiting", http.StatusOK, "List items that need a person's attention", (*Server).waits, hawser.CodeWrongGeneration),
 	on("GET", "/v1/limits", "Limits", http.StatusOK, "List the limits of namespaces and identities", (*Server).limits),
 	on("PUT", "/v1/limits", "SetLimits", http.StatusNoContent, "Set the limits of a namespace or an identity", (*Server).setLimits, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

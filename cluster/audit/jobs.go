@@ -43,7 +43,7 @@ const expiryInterval = time.Minute
 // ExpireEntries is the [leader.Job] that removes expired audit log entries, even if no new entries
 // are written.
 func ExpireEntries(ctx context.Context, t leader.Term) {
-	async.Every(ctx, expiryInterval, func() {
+	t.Every(ctx, expiryInterval, func(bool) {
 		stale, err := isStale(t)
 		if err != nil || !stale {
 			return // a storage engine failure halts the node, so it needs no handling here

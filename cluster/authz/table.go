@@ -285,6 +285,7 @@ var Table = []Row{
 	whole(hawserv1.Cluster_TransferLeadership_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_FinishUpgrade_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Compact_FullMethodName, auth.Operate, ofCluster),
+	whole(hawserv1.Cluster_AdvanceClock_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_Audit_FullMethodName, auth.Admin, ofCluster),
 	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent in the request, otherwise any agent; shows the agents that the caller may read", func(q *permissionCheck, r *hawserv1.HistoryRequest) {
 		if r.GetName() != "" {

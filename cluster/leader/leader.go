@@ -16,7 +16,7 @@ import (
 // submitTimeout is the timeout for each command that a job submits.
 const submitTimeout = 5 * time.Second
 
-// Config configures a [Runner]. All fields are required.
+// Config configures a [Runner]. All fields are required, except for NextJump.
 type Config struct {
 	// Await blocks until the term in which the node is the serving leader differs from known, and
 	// returns that term. Term 0 means that the node is not the serving leader. Await also returns
@@ -27,8 +27,11 @@ type Config struct {
 	// View returns a view of the latest state.
 	View func() (*fsm.View, error)
 	// Now returns the cluster's time, which advances even without writes.
-	Now    func() time.Time
-	Logger *slog.Logger
+	Now func() time.Time
+	// NextJump returns a channel that is closed when a test clock next moves the cluster's time
+	// forward. It returns nil if the node has no test clock.
+	NextJump func() <-chan struct{}
+	Logger   *slog.Logger
 }
 
 // Term is one term in which the node leads. It provides the functions that jobs need.
@@ -42,6 +45,37 @@ type Term struct {
 	Now  func() time.Time
 	// Logger logs with the job's name as its component.
 	Logger *slog.Logger
+
+	nextJump func() <-chan struct{}
+}
+
+// NextJump is like Config.NextJump. A job calls it before it reads the time, so that it misses no
+// jump.
+func (t Term) NextJump() <-chan struct{} {
+	if t.nextJump == nil {
+		return nil
+	}
+	return t.nextJump()
+}
+
+// Every calls f at intervals of d, and also after each jump of a test clock, until ctx is done. It
+// passes true if the clock has jumped since the previous call began.
+func (t Term) Every(ctx context.Context, d time.Duration, f func(hasJumped bool)) {
+	ticker := time.NewTicker(d)
+	defer ticker.Stop()
+	for jump := t.NextJump(); ; {
+		hasJumped := false
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+		case <-jump:
+			hasJumped, jump = true, t.NextJump()
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		f(hasJumped)
+	}
 }
 
 // Job runs during one term. It must return promptly once ctx is done.
@@ -77,7 +111,7 @@ func (r *Runner) lead(ctx context.Context, term uint64) (next uint64) {
 	var running sync.WaitGroup
 	if term != 0 {
 		for name, job := range r.jobs {
-			t := Term{Number: term, Submit: r.submit, View: r.cfg.View, Now: r.cfg.Now, Logger: r.cfg.Logger.With("component", name)}
+			t := Term{Number: term, Submit: r.submit, View: r.cfg.View, Now: r.cfg.Now, Logger: r.cfg.Logger.With("component", name), nextJump: r.cfg.NextJump}
 			running.Go(func() { job(ctx, t) })
 		}
 	}

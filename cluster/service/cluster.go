@@ -203,6 +203,22 @@ func (s *Service) Compact(ctx context.Context, _ *hawserv1.CompactRequest) (*haw
 	}, nil
 }
 
+// AdvanceClock implements hawserv1.ClusterServer. It is never forwarded, because only the single
+// node of a cluster can have a test clock.
+func (s *Service) AdvanceClock(ctx context.Context, r *hawserv1.AdvanceClockRequest) (*hawserv1.AdvanceClockResponse, error) {
+	b, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	if by := r.GetBy(); by != nil && !by.IsValid() {
+		return nil, hawser.Errorf(hawser.CodeInvalid, "advance clock", "", "the duration is out of range")
+	}
+	if err := b.AdvanceClock(ctx, r.GetBy().AsDuration()); err != nil {
+		return nil, err
+	}
+	return &hawserv1.AdvanceClockResponse{Header: b.nodeHeader()}, nil
+}
+
 // FinishUpgrade implements hawserv1.ClusterServer. The feature level never decreases, so retries
 // are safe.
 func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRequest) (*hawserv1.FinishUpgradeResponse, error) {

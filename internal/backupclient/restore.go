@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -50,7 +51,13 @@ type Restored struct {
 // it. Only then does the cluster serve clients. After an error, call Restore again to resume. The error
 // matches hawser.ErrRefused if the cluster is in use.
 func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o RestoreOptions) (r Restored, err error) {
-	report, err := Verify(ctx, a, o.Options)
+	now := time.Now()
+	if a.Header().StateTime().After(now) { // the cluster's time decides, and a test clock is ahead of this machine's clock
+		if clusterTime := o.status(ctx, conn).MachineTime; clusterTime.After(now) {
+			now = clusterTime
+		}
+	}
+	report, err := verifyAt(ctx, a, o.Options, now)
 	if err != nil {
 		return r, err
 	}

@@ -18,13 +18,18 @@ import (
 // Verify verifies an archive, and checks that a cluster would accept it. The report describes damage.
 // The error comes from ctx or from reading the archive.
 func Verify(ctx context.Context, a *snapshot.Archive, o Options) (*snapshot.Report, error) {
+	return verifyAt(ctx, a, o, time.Now())
+}
+
+// verifyAt is like [Verify], for a cluster whose time is now.
+func verifyAt(ctx context.Context, a *snapshot.Archive, o Options, now time.Time) (*snapshot.Report, error) {
 	progress := o.begin("verifying")
 	defer progress.Clear()
 	importCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var importing sync.WaitGroup
 	var refusal, failure error
-	importing.Go(func() { refusal, failure = dryRunImport(importCtx, a) })
+	importing.Go(func() { refusal, failure = dryRunImport(importCtx, a, now) })
 	report, err := a.VerifyAtOnce(ctx, min(runtime.GOMAXPROCS(0), maxVerifiers), func(done, total int64) { progress.Show(done, total, 0) })
 	if err != nil || !report.OK() {
 		cancel()
@@ -47,10 +52,10 @@ const maxVerifiers = 8
 // dryRunImport checks whether a cluster of this version would accept the archive. The result
 // refusal is the error with which the cluster would reject the archive, or nil if the cluster would
 // accept it.
-func dryRunImport(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
+func dryRunImport(ctx context.Context, a *snapshot.Archive, now time.Time) (refusal, err error) {
 	h, s := a.Header(), a.Summary()
 	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
-	r, refusal := history.NewDryRunImporter(start, fsm.MaxLevel, time.Now().UnixNano())
+	r, refusal := history.NewDryRunImporter(start, fsm.MaxLevel, now.UnixNano())
 	for item, err := range a.Encoded() {
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return nil, err

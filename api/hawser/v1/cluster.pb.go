@@ -1313,6 +1313,96 @@ func (x *TrendPoint) GetFreeBytes() uint64 {
 	return 0
 }
 
+type AdvanceClockRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The length of the jump. Zero only reads the time. All jumps together may not exceed 50 years.
+	By            *durationpb.Duration `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdvanceClockRequest) Reset() {
+	*x = AdvanceClockRequest{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdvanceClockRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdvanceClockRequest) ProtoMessage() {}
+
+func (x *AdvanceClockRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdvanceClockRequest.ProtoReflect.Descriptor instead.
+func (*AdvanceClockRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *AdvanceClockRequest) GetBy() *durationpb.Duration {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+type AdvanceClockResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The field machine_time is the cluster's time after the jump.
+	Header        *Header `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdvanceClockResponse) Reset() {
+	*x = AdvanceClockResponse{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdvanceClockResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdvanceClockResponse) ProtoMessage() {}
+
+func (x *AdvanceClockResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdvanceClockResponse.ProtoReflect.Descriptor instead.
+func (*AdvanceClockResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *AdvanceClockResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 type CompactRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1321,7 +1411,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1423,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1436,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 type CompactResponse struct {
@@ -1364,7 +1454,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1466,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1479,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CompactResponse) GetHeader() *Header {
@@ -1445,7 +1535,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1547,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1560,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AuditRequest) GetRead() *ReadOptions {
@@ -1559,7 +1649,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1661,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1674,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AuditResponse) GetHeader() *Header {
@@ -1657,7 +1747,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1669,7 +1759,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1682,7 +1772,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AuditEntry) GetSequence() uint64 {
@@ -1807,7 +1897,7 @@ type VersionRange struct {
 
 func (x *VersionRange) Reset() {
 	*x = VersionRange{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +1909,7 @@ func (x *VersionRange) String() string {
 func (*VersionRange) ProtoMessage() {}
 
 func (x *VersionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1922,7 @@ func (x *VersionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRange.ProtoReflect.Descriptor instead.
 func (*VersionRange) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VersionRange) GetFirst() uint64 {
@@ -1861,7 +1951,7 @@ type AuditSettings struct {
 
 func (x *AuditSettings) Reset() {
 	*x = AuditSettings{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +1963,7 @@ func (x *AuditSettings) String() string {
 func (*AuditSettings) ProtoMessage() {}
 
 func (x *AuditSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +1976,7 @@ func (x *AuditSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSettings.ProtoReflect.Descriptor instead.
 func (*AuditSettings) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AuditSettings) GetMaxAge() *durationpb.Duration {
@@ -1919,7 +2009,7 @@ type SetAuditRequest struct {
 
 func (x *SetAuditRequest) Reset() {
 	*x = SetAuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2021,7 @@ func (x *SetAuditRequest) String() string {
 func (*SetAuditRequest) ProtoMessage() {}
 
 func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2034,7 @@ func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetAuditRequest) GetSettings() *AuditSettings {
@@ -1963,7 +2053,7 @@ type SetAuditResponse struct {
 
 func (x *SetAuditResponse) Reset() {
 	*x = SetAuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1975,7 +2065,7 @@ func (x *SetAuditResponse) String() string {
 func (*SetAuditResponse) ProtoMessage() {}
 
 func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1988,7 +2078,7 @@ func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SetAuditResponse) GetHeader() *Header {
@@ -2019,7 +2109,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2121,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2134,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HistoryRequest) GetRead() *ReadOptions {
@@ -2111,7 +2201,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2213,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2226,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HistoryResponse) GetHeader() *Header {
@@ -2204,7 +2294,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2306,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2319,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Moment) GetSequence() uint64 {
@@ -2358,7 +2448,7 @@ type LimitValues struct {
 
 func (x *LimitValues) Reset() {
 	*x = LimitValues{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2460,7 @@ func (x *LimitValues) String() string {
 func (*LimitValues) ProtoMessage() {}
 
 func (x *LimitValues) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2473,7 @@ func (x *LimitValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitValues.ProtoReflect.Descriptor instead.
 func (*LimitValues) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LimitValues) GetBytes() uint64 {
@@ -2452,7 +2542,7 @@ type Limited struct {
 
 func (x *Limited) Reset() {
 	*x = Limited{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2554,7 @@ func (x *Limited) String() string {
 func (*Limited) ProtoMessage() {}
 
 func (x *Limited) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2567,7 @@ func (x *Limited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limited.ProtoReflect.Descriptor instead.
 func (*Limited) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Limited) GetIdentity() string {
@@ -2524,7 +2614,7 @@ type LimitsRequest struct {
 
 func (x *LimitsRequest) Reset() {
 	*x = LimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2536,7 +2626,7 @@ func (x *LimitsRequest) String() string {
 func (*LimitsRequest) ProtoMessage() {}
 
 func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2549,7 +2639,7 @@ func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsRequest.ProtoReflect.Descriptor instead.
 func (*LimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LimitsRequest) GetRead() *ReadOptions {
@@ -2569,7 +2659,7 @@ type LimitsResponse struct {
 
 func (x *LimitsResponse) Reset() {
 	*x = LimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2671,7 @@ func (x *LimitsResponse) String() string {
 func (*LimitsResponse) ProtoMessage() {}
 
 func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2684,7 @@ func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsResponse.ProtoReflect.Descriptor instead.
 func (*LimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LimitsResponse) GetHeader() *Header {
@@ -2624,7 +2714,7 @@ type SetLimitsRequest struct {
 
 func (x *SetLimitsRequest) Reset() {
 	*x = SetLimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +2726,7 @@ func (x *SetLimitsRequest) String() string {
 func (*SetLimitsRequest) ProtoMessage() {}
 
 func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +2739,7 @@ func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetLimitsRequest) GetIdentity() string {
@@ -2682,7 +2772,7 @@ type SetLimitsResponse struct {
 
 func (x *SetLimitsResponse) Reset() {
 	*x = SetLimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2784,7 @@ func (x *SetLimitsResponse) String() string {
 func (*SetLimitsResponse) ProtoMessage() {}
 
 func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2797,7 @@ func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetLimitsResponse) GetHeader() *Header {
@@ -2820,7 +2910,11 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\x12\x1d\n" +
 	"\n" +
-	"free_bytes\x18\x05 \x01(\x04R\tfreeBytes\"\x10\n" +
+	"free_bytes\x18\x05 \x01(\x04R\tfreeBytes\"@\n" +
+	"\x13AdvanceClockRequest\x12)\n" +
+	"\x02by\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x02by\"A\n" +
+	"\x14AdvanceClockResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x10\n" +
 	"\x0eCompactRequest\"\xaa\x01\n" +
 	"\x0fCompactResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12!\n" +
@@ -2940,7 +3034,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x0eLIVENESS_ALIVE\x10\x01\x12\x14\n" +
 	"\x10LIVENESS_SUSPECT\x10\x02\x12\x11\n" +
 	"\rLIVENESS_DEAD\x10\x03\x12\x11\n" +
-	"\rLIVENESS_LEFT\x10\x042\x8a\a\n" +
+	"\rLIVENESS_LEFT\x10\x042\xdb\a\n" +
 	"\aCluster\x12=\n" +
 	"\x06Status\x12\x18.hawser.v1.StatusRequest\x1a\x19.hawser.v1.StatusResponse\x12@\n" +
 	"\aMembers\x12\x19.hawser.v1.MembersRequest\x1a\x1a.hawser.v1.MembersResponse\x12@\n" +
@@ -2948,7 +3042,8 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x06Remove\x12\x18.hawser.v1.RemoveRequest\x1a\x19.hawser.v1.RemoveResponse\x12a\n" +
 	"\x12TransferLeadership\x12$.hawser.v1.TransferLeadershipRequest\x1a%.hawser.v1.TransferLeadershipResponse\x12R\n" +
 	"\rFinishUpgrade\x12\x1f.hawser.v1.FinishUpgradeRequest\x1a .hawser.v1.FinishUpgradeResponse\x12@\n" +
-	"\aCompact\x12\x19.hawser.v1.CompactRequest\x1a\x1a.hawser.v1.CompactResponse\x12:\n" +
+	"\aCompact\x12\x19.hawser.v1.CompactRequest\x1a\x1a.hawser.v1.CompactResponse\x12O\n" +
+	"\fAdvanceClock\x12\x1e.hawser.v1.AdvanceClockRequest\x1a\x1f.hawser.v1.AdvanceClockResponse\x12:\n" +
 	"\x05Audit\x12\x17.hawser.v1.AuditRequest\x1a\x18.hawser.v1.AuditResponse\x12C\n" +
 	"\bSetAudit\x12\x1a.hawser.v1.SetAuditRequest\x1a\x1b.hawser.v1.SetAuditResponse\x12@\n" +
 	"\aHistory\x12\x19.hawser.v1.HistoryRequest\x1a\x1a.hawser.v1.HistoryResponse\x12:\n" +
@@ -2969,7 +3064,7 @@ func file_hawser_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_hawser_v1_cluster_proto_goTypes = []any{
 	(Role)(0),                          // 0: hawser.v1.Role
 	(Liveness)(0),                      // 1: hawser.v1.Liveness
@@ -2990,117 +3085,123 @@ var file_hawser_v1_cluster_proto_goTypes = []any{
 	(*TrendRequest)(nil),               // 16: hawser.v1.TrendRequest
 	(*TrendResponse)(nil),              // 17: hawser.v1.TrendResponse
 	(*TrendPoint)(nil),                 // 18: hawser.v1.TrendPoint
-	(*CompactRequest)(nil),             // 19: hawser.v1.CompactRequest
-	(*CompactResponse)(nil),            // 20: hawser.v1.CompactResponse
-	(*AuditRequest)(nil),               // 21: hawser.v1.AuditRequest
-	(*AuditResponse)(nil),              // 22: hawser.v1.AuditResponse
-	(*AuditEntry)(nil),                 // 23: hawser.v1.AuditEntry
-	(*VersionRange)(nil),               // 24: hawser.v1.VersionRange
-	(*AuditSettings)(nil),              // 25: hawser.v1.AuditSettings
-	(*SetAuditRequest)(nil),            // 26: hawser.v1.SetAuditRequest
-	(*SetAuditResponse)(nil),           // 27: hawser.v1.SetAuditResponse
-	(*HistoryRequest)(nil),             // 28: hawser.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 29: hawser.v1.HistoryResponse
-	(*Moment)(nil),                     // 30: hawser.v1.Moment
-	(*LimitValues)(nil),                // 31: hawser.v1.LimitValues
-	(*Limited)(nil),                    // 32: hawser.v1.Limited
-	(*LimitsRequest)(nil),              // 33: hawser.v1.LimitsRequest
-	(*LimitsResponse)(nil),             // 34: hawser.v1.LimitsResponse
-	(*SetLimitsRequest)(nil),           // 35: hawser.v1.SetLimitsRequest
-	(*SetLimitsResponse)(nil),          // 36: hawser.v1.SetLimitsResponse
-	(*Header)(nil),                     // 37: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil),      // 38: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 39: google.protobuf.Duration
-	(*RequestID)(nil),                  // 40: hawser.v1.RequestID
-	(*ReadOptions)(nil),                // 41: hawser.v1.ReadOptions
-	(*Agent)(nil),                      // 42: hawser.v1.Agent
+	(*AdvanceClockRequest)(nil),        // 19: hawser.v1.AdvanceClockRequest
+	(*AdvanceClockResponse)(nil),       // 20: hawser.v1.AdvanceClockResponse
+	(*CompactRequest)(nil),             // 21: hawser.v1.CompactRequest
+	(*CompactResponse)(nil),            // 22: hawser.v1.CompactResponse
+	(*AuditRequest)(nil),               // 23: hawser.v1.AuditRequest
+	(*AuditResponse)(nil),              // 24: hawser.v1.AuditResponse
+	(*AuditEntry)(nil),                 // 25: hawser.v1.AuditEntry
+	(*VersionRange)(nil),               // 26: hawser.v1.VersionRange
+	(*AuditSettings)(nil),              // 27: hawser.v1.AuditSettings
+	(*SetAuditRequest)(nil),            // 28: hawser.v1.SetAuditRequest
+	(*SetAuditResponse)(nil),           // 29: hawser.v1.SetAuditResponse
+	(*HistoryRequest)(nil),             // 30: hawser.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 31: hawser.v1.HistoryResponse
+	(*Moment)(nil),                     // 32: hawser.v1.Moment
+	(*LimitValues)(nil),                // 33: hawser.v1.LimitValues
+	(*Limited)(nil),                    // 34: hawser.v1.Limited
+	(*LimitsRequest)(nil),              // 35: hawser.v1.LimitsRequest
+	(*LimitsResponse)(nil),             // 36: hawser.v1.LimitsResponse
+	(*SetLimitsRequest)(nil),           // 37: hawser.v1.SetLimitsRequest
+	(*SetLimitsResponse)(nil),          // 38: hawser.v1.SetLimitsResponse
+	(*Header)(nil),                     // 39: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),      // 40: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 41: google.protobuf.Duration
+	(*RequestID)(nil),                  // 42: hawser.v1.RequestID
+	(*ReadOptions)(nil),                // 43: hawser.v1.ReadOptions
+	(*Agent)(nil),                      // 44: hawser.v1.Agent
 }
 var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: hawser.v1.Member.role:type_name -> hawser.v1.Role
 	1,  // 1: hawser.v1.Member.liveness:type_name -> hawser.v1.Liveness
-	37, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
+	39, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
 	2,  // 3: hawser.v1.StatusResponse.self:type_name -> hawser.v1.Member
 	2,  // 4: hawser.v1.StatusResponse.members:type_name -> hawser.v1.Member
-	38, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
+	40, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
 	5,  // 6: hawser.v1.StatusResponse.conditions:type_name -> hawser.v1.Condition
-	39, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
-	39, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
-	39, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
-	39, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
-	39, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
-	38, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
-	38, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	37, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	41, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
+	41, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
+	41, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
+	41, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
+	41, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
+	40, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
+	40, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	39, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
 	2,  // 15: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	40, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	37, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	40, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	37, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	40, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	37, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	37, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
-	37, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
-	39, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
+	42, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	39, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	42, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	39, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	42, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	39, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	39, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	39, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
+	41, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
 	18, // 25: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
-	37, // 26: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	41, // 27: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	38, // 28: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 29: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	37, // 30: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	23, // 31: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	25, // 32: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	38, // 33: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	24, // 34: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	39, // 35: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	25, // 36: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	37, // 37: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	41, // 38: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	38, // 39: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 40: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	37, // 41: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	30, // 42: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	38, // 43: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	42, // 44: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	38, // 45: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	38, // 46: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	31, // 47: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	31, // 48: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	41, // 49: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	37, // 50: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	32, // 51: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	31, // 52: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	37, // 53: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	3,  // 54: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 55: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 56: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 57: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 58: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 59: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	19, // 60: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	21, // 61: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	26, // 62: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	28, // 63: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	16, // 64: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
-	33, // 65: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	35, // 66: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 67: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 68: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 69: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 70: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 71: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 72: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	20, // 73: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	22, // 74: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	27, // 75: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	29, // 76: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	17, // 77: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
-	34, // 78: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	36, // 79: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	67, // [67:80] is the sub-list for method output_type
-	54, // [54:67] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	41, // 26: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
+	39, // 27: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
+	39, // 28: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	43, // 29: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	40, // 30: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	40, // 31: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	39, // 32: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	25, // 33: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	27, // 34: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	40, // 35: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	26, // 36: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	41, // 37: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	27, // 38: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	39, // 39: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	43, // 40: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	40, // 41: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	40, // 42: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	39, // 43: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	32, // 44: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	40, // 45: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	44, // 46: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	40, // 47: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	40, // 48: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	33, // 49: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	33, // 50: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	43, // 51: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	39, // 52: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	34, // 53: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	33, // 54: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	39, // 55: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	3,  // 56: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 57: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 58: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 59: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 60: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 61: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	21, // 62: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	19, // 63: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
+	23, // 64: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	28, // 65: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	30, // 66: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 67: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	35, // 68: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	37, // 69: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 70: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 71: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 72: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 73: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 74: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 75: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	22, // 76: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	20, // 77: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
+	24, // 78: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	29, // 79: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	31, // 80: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 81: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	36, // 82: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	38, // 83: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	70, // [70:84] is the sub-list for method output_type
+	56, // [56:70] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }
@@ -3116,7 +3217,7 @@ func file_hawser_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_cluster_proto_rawDesc), len(file_hawser_v1_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

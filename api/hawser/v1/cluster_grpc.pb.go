@@ -29,6 +29,7 @@ const (
 	Cluster_TransferLeadership_FullMethodName = "/hawser.v1.Cluster/TransferLeadership"
 	Cluster_FinishUpgrade_FullMethodName      = "/hawser.v1.Cluster/FinishUpgrade"
 	Cluster_Compact_FullMethodName            = "/hawser.v1.Cluster/Compact"
+	Cluster_AdvanceClock_FullMethodName       = "/hawser.v1.Cluster/AdvanceClock"
 	Cluster_Audit_FullMethodName              = "/hawser.v1.Cluster/Audit"
 	Cluster_SetAudit_FullMethodName           = "/hawser.v1.Cluster/SetAudit"
 	Cluster_History_FullMethodName            = "/hawser.v1.Cluster/History"
@@ -60,6 +61,9 @@ type ClusterClient interface {
 	// its disk usage. It is meant for measurements, because nodes compact automatically in the
 	// background.
 	Compact(ctx context.Context, in *CompactRequest, opts ...grpc.CallOption) (*CompactResponse, error)
+	// AdvanceClock moves the time of a node of "hawser dev --test-clock" forward. Every other node
+	// refuses the call. It is not idempotent.
+	AdvanceClock(ctx context.Context, in *AdvanceClockRequest, opts ...grpc.CallOption) (*AdvanceClockResponse, error)
 	// Audit lists the audit log, oldest first, and returns its settings.
 	Audit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditResponse, error)
 	// SetAudit changes the settings of the audit log.
@@ -154,6 +158,16 @@ func (c *clusterClient) Compact(ctx context.Context, in *CompactRequest, opts ..
 	return out, nil
 }
 
+func (c *clusterClient) AdvanceClock(ctx context.Context, in *AdvanceClockRequest, opts ...grpc.CallOption) (*AdvanceClockResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AdvanceClockResponse)
+	err := c.cc.Invoke(ctx, Cluster_AdvanceClock_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterClient) Audit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AuditResponse)
@@ -237,6 +251,9 @@ type ClusterServer interface {
 	// its disk usage. It is meant for measurements, because nodes compact automatically in the
 	// background.
 	Compact(context.Context, *CompactRequest) (*CompactResponse, error)
+	// AdvanceClock moves the time of a node of "hawser dev --test-clock" forward. Every other node
+	// refuses the call. It is not idempotent.
+	AdvanceClock(context.Context, *AdvanceClockRequest) (*AdvanceClockResponse, error)
 	// Audit lists the audit log, oldest first, and returns its settings.
 	Audit(context.Context, *AuditRequest) (*AuditResponse, error)
 	// SetAudit changes the settings of the audit log.
@@ -281,6 +298,9 @@ func (UnimplementedClusterServer) FinishUpgrade(context.Context, *FinishUpgradeR
 }
 func (UnimplementedClusterServer) Compact(context.Context, *CompactRequest) (*CompactResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Compact not implemented")
+}
+func (UnimplementedClusterServer) AdvanceClock(context.Context, *AdvanceClockRequest) (*AdvanceClockResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AdvanceClock not implemented")
 }
 func (UnimplementedClusterServer) Audit(context.Context, *AuditRequest) (*AuditResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Audit not implemented")
@@ -447,6 +467,24 @@ func _Cluster_Compact_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cluster_AdvanceClock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AdvanceClockRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).AdvanceClock(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_AdvanceClock_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).AdvanceClock(ctx, req.(*AdvanceClockRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Cluster_Audit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AuditRequest)
 	if err := dec(in); err != nil {
@@ -589,6 +627,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Compact",
 			Handler:    _Cluster_Compact_Handler,
+		},
+		{
+			MethodName: "AdvanceClock",
+			Handler:    _Cluster_AdvanceClock_Handler,
 		},
 		{
 			MethodName: "Audit",

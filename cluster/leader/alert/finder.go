@@ -21,7 +21,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
@@ -74,7 +73,7 @@ type absence struct {
 func (f *Finder) Run(ctx context.Context, t leader.Term) {
 	s := f.begin(t)
 	defer f.trackChanges(nil)
-	async.Every(ctx, time.Second, func() {
+	t.Every(ctx, time.Second, func(bool) {
 		if err := s.tick(ctx); err != nil {
 			t.Logger.DebugContext(ctx, "failed to update signals; the next sweep retries", "error", err)
 			s.sweep.next, s.stalled, s.queues.signals = time.Time{}, nil, nil

@@ -7,8 +7,8 @@
 // # Waiting calls
 //
 // The calls for one prefix form a group, which one goroutine serves in rounds. A round begins when a
-// call arrives or ends, when a command puts an agent on a timeline of the prefix, or when the next
-// wake time comes. Nothing polls, so sleeping agents cost nothing.
+// call arrives or ends, when a command puts an agent on a timeline of the prefix, when the next
+// wake time comes, or when a test clock jumps. Nothing polls, so sleeping agents cost nothing.
 //
 // A round applies the command of each call, in order of arrival, to a scratch copy of the state. It
 // proposes only the commands that claim an agent there, so the other calls cause no log entry and

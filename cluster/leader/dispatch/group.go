@@ -84,9 +84,11 @@ type group struct {
 func (g *group) run(ctx context.Context) {
 	timer := time.NewTimer(horizon)
 	defer timer.Stop()
-	for {
+	for jump := g.term.NextJump(); ; {
 		select {
 		case <-g.wake:
+		case <-jump:
+			jump = g.term.NextJump()
 		case <-timer.C:
 		case <-ctx.Done():
 			return

@@ -111,7 +111,11 @@ func (j *Janitor) Run(ctx context.Context, t leader.Term) {
 
 func (j *Janitor) run(ctx context.Context) {
 	j.raiseLevel(ctx) // try at once, so that a single-node cluster need not wait for the first tick
-	async.Every(ctx, tickInterval, func() {
+	j.term.Every(ctx, tickInterval, func(hasJumped bool) {
+		if hasJumped { // repeat every search now, although its interval has not passed
+			j.begin(j.term, j.open)
+			j.expired, j.trimmed = time.Time{}, time.Time{}
+		}
 		j.raiseLevel(ctx)
 		j.work(ctx)
 	})

@@ -10,12 +10,11 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm/stream"
-	"github.com/hawserdb/hawser/internal/async"
 )
 
 // ExpireStreams is the [leader.Job] that removes the old events of output streams.
 func ExpireStreams(ctx context.Context, t leader.Term) {
-	async.Every(ctx, tickInterval, func() {
+	t.Every(ctx, tickInterval, func(bool) {
 		for ctx.Err() == nil && expireStreams(ctx, t) {
 		}
 	})

@@ -36,6 +36,7 @@ const (
 	FlagSince                  = "since"
 	FlagStale                  = "stale"
 	FlagStopWithStdin          = "stop-with-stdin"
+	FlagTestClock              = "test-clock"
 	FlagTLSCert                = "tls-cert"
 	FlagTLSKey                 = "tls-key"
 	FlagTTL                    = "ttl"

@@ -41,7 +41,7 @@ var (
 // EnvVarName returns the environment variable for one of a command's flags, or "" if the flag
 // has none. The name is HAWSER_ followed by the flag name in upper case.
 func EnvVarName(command *cli.Command, flag string) string {
-	ofServer := command.Name == "server" && flag != FlagStopWithStdin
+	ofServer := command.Name == "server" && flag != FlagStopWithStdin && flag != FlagTestClock
 	if !GlobalEnvFlags[flag] && !ArchiveEnvFlags[flag] && !ofServer {
 		return ""
 	}

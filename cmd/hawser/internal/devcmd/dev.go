@@ -29,6 +29,9 @@ happens. Node 1 uses the ports 7420 (clients), 7421 (peers), 7422 (gossip) and 7
 (HTTP). Node 2 adds 10 to each port, node 3 adds 20, and so on. With --data-dir the
 cluster keeps its data for the next start. Without --data-dir nothing is kept.
 
+With --test-clock, a test can move the cluster's time forward with
+POST /v1/clock/advance. The flag requires one node and no --data-dir.
+
 Examples:
    hawser dev
    hawser dev --nodes 3 --data-dir ./hawser-data`,
@@ -36,9 +39,13 @@ Examples:
 			&cli.IntFlag{Name: "nodes", Value: 1, Usage: "run `N` nodes"},
 			&cli.StringFlag{Name: "data-dir", Usage: "store all data in `DIR`"},
 			&cli.IntFlag{Name: "base-port", Value: localcluster.DefaultBasePort, Usage: "client `PORT` of the first node"},
+			&cli.BoolFlag{Name: cmdutil.FlagTestClock, Usage: "let tests move the cluster's time forward"},
 			servercmd.OriginFlag(),
 		},
 		Action: func(c *cli.Context) error {
+			if c.Bool(cmdutil.FlagTestClock) && (c.Int("nodes") != 1 || c.String("data-dir") != "") {
+				return cmdutil.UsageError("--test-clock requires one temporary node; omit --nodes and --data-dir")
+			}
 			dir, remove, err := localDir(c.String("data-dir"))
 			if err != nil {
 				return err
@@ -61,10 +68,14 @@ func runDev(env *cmdutil.Env, c *cli.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	for i, origin := range origins {
-		origins[i] = "--" + cmdutil.FlagHTTPOrigin + "=" + origin
+	var args []string
+	for _, origin := range origins {
+		args = append(args, "--"+cmdutil.FlagHTTPOrigin+"="+origin)
 	}
-	local, err := NewLocalCluster(dir, nodes, origins...)
+	if c.Bool(cmdutil.FlagTestClock) {
+		args = append(args, "--"+cmdutil.FlagTestClock)
+	}
+	local, err := NewLocalCluster(dir, nodes, args...)
 	if err != nil {
 		return err
 	}

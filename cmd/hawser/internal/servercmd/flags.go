@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/config"
 )
@@ -94,6 +95,7 @@ func serverFlags() []cli.Flag {
 		&cli.IntFlag{Name: flagPprof, Usage: "serve Go's profiler (pprof) on this `PORT` of 127.0.0.1", DefaultText: "disabled"},
 		&cli.StringFlag{Name: flagTraceTo, Usage: "send the spans of traced calls to the OpenTelemetry collector at `URL`"},
 		&cli.BoolFlag{Name: cmdutil.FlagStopWithStdin, Hidden: true, Usage: "stop gracefully when stdin is closed"},
+		&cli.BoolFlag{Name: cmdutil.FlagTestClock, Hidden: true, Usage: "run as the temporary node of \"hawser dev --test-clock\""},
 	}
 }
 
@@ -126,8 +128,19 @@ func serverConfig(c *cli.Context) cluster.Config {
 		OpenProbes:     c.Bool(flagOpenProbes),
 		WebhookFile:    config.ExpandHome(c.String(flagWebhookFile)),
 
-		Tuning: cluster.Tuning{HTTPConnections: c.Int(flagHTTPConnections)},
+		Tuning: serverTuning(c),
 	}
+}
+
+// serverTuning returns the node's Tuning. A node with a test clock is temporary and has no peers, so
+// it reserves little disk space.
+func serverTuning(c *cli.Context) cluster.Tuning {
+	t := cluster.Tuning{HTTPConnections: c.Int(flagHTTPConnections)}
+	if c.Bool(cmdutil.FlagTestClock) {
+		t.TestClock, t.Alone, t.BallastBytes = true, true, -1
+		t.Retention = consensus.Retention{SegmentBytes: 4 << 20, KeepBytes: 8 << 20}
+	}
+	return t
 }
 
 // logConfig logs the node's effective configuration. It logs the paths of secret files, but never a

@@ -17,11 +17,11 @@ import (
 )
 
 // serverSettings returns the names of the server flags that environment variables can set. It
-// excludes only the hidden flag that "hawser dev" uses to stop its nodes.
+// excludes only the hidden flags that "hawser dev" passes to its nodes.
 func serverSettings() map[string]bool {
 	settings := map[string]bool{}
 	for _, f := range serverFlags() {
-		if name := f.Names()[0]; name != cmdutil.FlagStopWithStdin {
+		if name := f.Names()[0]; name != cmdutil.FlagStopWithStdin && name != cmdutil.FlagTestClock {
 			settings[name] = true
 		}
 	}
