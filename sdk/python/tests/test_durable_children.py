@@ -151,16 +151,16 @@ def test_retention_keeps_a_finished_child_until_its_parent_ends(db, end):
         run.ask("Continue?")
         return child.result()
 
-    def expire(marker):
-        """Wait for a retention scan. The marker is scanned after the other runs."""
-        price.run(marker, 1)
-        db.set_retention("runs", keep_all=True, expire_finished_after=age)
-        until(lambda: not states(marker))
+    def start_scan(milliseconds):
+        """Change the policy, which starts a retention scan. The scan deletes its runs in any order."""
+        db.set_retention("runs", keep_all=True, expire_finished_after=datetime.timedelta(milliseconds=milliseconds))
 
-    age = datetime.timedelta(milliseconds=1)
     advance(db, slow, "a")
     price.run(children("a")[0], 1)
-    expire("y")
+    for age in (1, 2):  # the second scan's deletion shows that the first scan has ended
+        price.run(f"marker-{age}", 1)
+        start_scan(age)
+        until(lambda age=age: not states(f"marker-{age}"))
     assert states("a") == ["waiting", "done"]
     db.set_retention("runs", keep_all=True)
     if end == "finish":
@@ -168,8 +168,8 @@ def test_retention_keeps_a_finished_child_until_its_parent_ends(db, end):
         assert slow.run("a") == Price(decimal.Decimal("0.1"))
     else:
         db.agent("runs/a").delete()
-    expire("z")
-    assert states("a") == []
+    start_scan(1)
+    until(lambda: not states("a"))
 
 
 def test_a_child_ends_although_its_parent_is_deleted(db):
