@@ -78,7 +78,7 @@ def report(label: str, failure: Result, options: argparse.Namespace) -> None:
     """Shrink a failure, write its case, and print the case unless the failure is known."""
     subject = failure.plan["subject"]
     if options.shrink and failure.check != HARNESS_ERROR:
-        print(f"shrinking {label} for at most {options.shrink:g} s", flush=True)
+        print(f"shrinking {label} for at most {options.shrink:g} s")
         play = functools.partial(play_all, parallel=options.jobs, expected=failure.check)
         smallest = shrink(failure, getattr(plans.subject(subject), "OPTIONAL", ()), play, options.shrink)
         failure = dataclasses.replace(smallest, logs=failure.logs)
@@ -88,7 +88,7 @@ def report(label: str, failure: Result, options: argparse.Namespace) -> None:
     path.write_text(text := cases.render(failure), encoding="utf-8")
     if not failure.known:
         print(f"\n==== {label}, with its logs in {failure.logs}\n{text}")
-    print(f"{label}: {failure.check}: wrote {path}", flush=True)
+    print(f"{label}: {failure.check}: wrote {path}")
 
 
 def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> int:
@@ -108,11 +108,9 @@ def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> in
             hits[kind := subject, result.known or result.check] += 1
             firsts.setdefault(kind, (label, seconds, result))
         if is_new:
-            print(
-                f"{seconds:5.0f} s {label} FAILED {result.check} {sorted(result.facts)} {result.logs}: {result.message}", flush=True
-            )
+            print(f"{seconds:5.0f} s {label} FAILED {result.check} {sorted(result.facts)} {result.logs}: {result.message}")
         elif options.verbose:
-            print(f"{seconds:5.0f} s {label} {f'known: {result.known}' if result.known else 'passed'}", flush=True)
+            print(f"{seconds:5.0f} s {label} {f'known: {result.known}' if result.known else 'passed'}")
     seconds = time.monotonic() - began
     print("reached:", ", ".join(f"{name} {count}" for name, count in sorted(reached.items())))
     for label, _, result in firsts.values():
@@ -121,13 +119,14 @@ def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> in
     for kind, (label, first, result) in sorted(firsts.items()):
         print(f"{'known ' if result.known else 'FAILED'} {kind[1]:50} {hits[kind]:3} plans, first {label} after {first:.0f} s")
     print(
-        f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total() - failed} known failures, {failed} new failures"
+        f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total() - failed} known and {failed} new failures"
     )
     return 1 if failed or not played else 0
 
 
 def main() -> int:
     options = parse()
+    sys.stdout.reconfigure(line_buffering=True)
     try:
         if options.jobs < 1 or options.plans < 1 or not options.minutes >= 0 or not options.shrink >= 0:
             raise ValueError("--jobs and --plans must be positive, and --minutes and --shrink must not be negative")
@@ -136,7 +135,7 @@ def main() -> int:
     except (ValueError, OSError) as error:
         print(f"model: {error}", file=sys.stderr)
         return 2
-    print(f"the first seed is {options.seed}", flush=True)
+    print(f"the first seed is {options.seed}")
     return explore(jobs, options)
 
 

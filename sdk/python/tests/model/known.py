@@ -38,7 +38,6 @@ def load() -> list[Failure]:
 
 def match(failures: list[Failure], subject: str, violation: Violation) -> str:
     """Return the name of the most specific failure that excuses a violation, or an empty string."""
-    found = [
-        each for each in failures if (each.subject, each.check) == (subject, violation.check) and each.needs <= violation.facts
-    ]
+    alike = [each for each in failures if each.subject == subject and each.check == violation.check]
+    found = [each for each in alike if each.needs <= violation.facts]
     return max(found, key=lambda each: len(each.needs)).name if found else ""
