@@ -141,8 +141,7 @@ class Driver:
                 self.release(place)
             elif place == places[0]:
                 self.stage.node.advance(HOUR)
-            if "one_by_one" not in part:
-                self.await_state(self.children[place], "done")
+            self.await_state(self.children[place], "done")
 
         self.deliver(part, index, end)
 
@@ -162,8 +161,9 @@ class Driver:
                 time.sleep(GAP / 8)
             before = self.costs()
             end(place)
+            ended = time.monotonic()
             self.wait(f"the result of {place}", lambda place=place: place in self.passed)
-            if self.passed[place] > since + MAX_GAP:
+            if min(ended, self.passed[place]) > since + MAX_GAP:
                 self.excused += self.costs() - before
                 self.stage.count("events excused on a busy machine")
             since = self.passed[place]

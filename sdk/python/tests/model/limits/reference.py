@@ -170,9 +170,8 @@ class Reference:
         """Respond to the calls of a run, and return the outcome. A call succeeds if the effect of its failure is not certain."""
         calls = [call for call in self.calls if call.run is run]
         is_script_waiting = run.has_script and not run.parent and any(call.host.threads for call in calls)  # it would retry the run
-        if is_script_waiting or any(call.is_lapsed or not call.host.is_active for call in calls):
-            outcome = "ok"
-        elif outcome == "fatal" and run.parent:  # the subject "runs" covers the failures of children
+        is_child_failure = outcome == "fatal" and run.parent  # the subject "runs" covers that
+        if is_script_waiting or is_child_failure or any(call.is_lapsed or not call.host.is_active for call in calls):
             outcome = "ok"
         for call in calls:
             call.outcome = outcome
