@@ -17,8 +17,11 @@ type Verdict struct {
 	// Checked is the number of items that the checker examined. If it is zero, the run proved
 	// nothing, and [Verdict.Good] returns false.
 	Checked int `json:"checked"`
-	// Violations describes up to maxViolations violations.
+	// Violations describes up to maxViolations violations, and one more for each of Classes.
 	Violations []string `json:"violations,omitempty"`
+	// Classes groups the violations that may be known failures. [Excuse] moves those that are to Known.
+	Classes []Class `json:"classes,omitempty"`
+	Known   Known   `json:"known,omitempty"`
 	// Note describes anything else that the checker observed and that does not violate the
 	// guarantee.
 	Note string `json:"note,omitempty"`
@@ -34,7 +37,7 @@ func (v Verdict) Good() bool { return len(v.Violations) == 0 && v.Inconclusive =
 const maxViolations = 20
 
 func (v *Verdict) add(format string, args ...any) {
-	if len(v.Violations) < maxViolations {
+	if len(v.Violations)-len(v.Classes) < maxViolations {
 		v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
 	}
 }

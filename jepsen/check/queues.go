@@ -5,7 +5,6 @@ package check
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -25,8 +24,9 @@ const (
 //   - Every wake time caused exactly one step, whose claim was not granted before that time.
 //   - Every message that a step sent, or whose send was acknowledged, caused exactly one step. A message
 //     with an unknown outcome caused at most one step, and no other message caused any.
+//   - A message that was sent before a wake time is handled before it, and a later message after it.
 //
-// A message starts each child, so the last rule also shows that no child starts twice.
+// A message starts each child, so the third rule also shows that no child starts twice.
 func WakeUps(ops []history.Op) Verdict {
 	v := Verdict{Name: "wake-ups"}
 	steps := map[string][]history.Op{}
@@ -44,6 +44,7 @@ func WakeUps(ops []history.Op) Verdict {
 	for _, agent := range slices.Sorted(maps.Keys(steps)) {
 		slices.SortFunc(steps[agent], func(a, b history.Op) int { return cmp.Compare(a.Version, b.Version) })
 		v.checkWakeTimes(steps[agent], claims)
+		v.checkOrder(steps[agent], claims)
 	}
 	v.checkDeliveries(ops)
 	return v
@@ -111,39 +112,29 @@ func (v *Verdict) checkDeliveries(ops []history.Op) {
 	}
 }
 
-// Limits checks the claims of agents with a limit key, as watchers saw them. In log order, no more
-// agents with one key are claimed at once than its concurrency allows. On the cluster's clock, the
-// claims of a key with a rate are at least its interval apart.
-func Limits(ops []history.Op) Verdict {
-	v := Verdict{Name: "limits"}
-	claims := claimsOf(ops)
-	limits, byKey := map[string]history.Op{}, map[string][]claim{}
-	for _, op := range ops {
-		if op.Kind == history.Limit {
-			limits[op.Key], byKey[op.Key] = op, append(byKey[op.Key], claims[op.Agent]...)
-		}
-	}
-	reached := 0
-	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		list, limit := byKey[key], limits[key]
-		slices.SortStableFunc(list, func(a, b claim) int { return cmp.Compare(a.granted.Revision, b.granted.Revision) })
-		var held []claim
-		for i, c := range list {
-			v.Checked++
-			held = append(slices.DeleteFunc(held, func(h claim) bool { return h.endedBefore(c.granted.Revision + 1) }), c)
-			if n := uint64(len(held)); n == limit.Number {
-				reached++
-			} else if limit.Number != 0 && n > limit.Number {
-				v.add("%d agents with the key %q were claimed at once: %s\n  and %s", n, key, describe(held[0].granted), describe(c.granted))
-			}
-			if i == 0 {
+// checkOrder checks that one agent handled its messages and wake times in the order of the cluster's clock.
+func (v *Verdict) checkOrder(steps []history.Op, claims claimsByAgent) {
+	for i := 1; i < len(steps); i++ {
+		step, previous := steps[i], steps[i-1]
+		wake := int64(previous.Number) * int64(time.Millisecond)
+		switch {
+		case wake == 0:
+		case step.Reason == CauseWake:
+			k := slices.IndexFunc(steps[i:], func(later history.Op) bool { return later.Reason == CauseMessage })
+			if k < 0 || steps[i+k].Sent >= wake {
 				continue
 			}
-			if gap := time.Duration(c.granted.Machine - list[i-1].granted.Machine); gap < limit.TTL {
-				v.add("two claims with the key %q are only %s apart: %s\n  and %s", key, gap, describe(list[i-1].granted), describe(c.granted))
+			var facts []string
+			if step.Epoch != previous.Epoch {
+				facts = append(facts, "first-step-of-claim")
+			}
+			v.addClassified("messages/message-before-timer", facts, "a timer overtook a message that was sent %s before the wake time: %s\n  before %s",
+				time.Duration(wake-steps[i+k].Sent), describe(step), describe(steps[i+k]))
+		case step.Reason == CauseMessage && step.Sent > wake:
+			// A claim that began before the wake time does not see the timer.
+			if owner := claims.of(step.Agent, step.Epoch); owner != nil && owner.granted.Machine > max(wake, previous.Machine) {
+				v.add("a message that was sent %s after the wake time overtook the timer: %s", time.Duration(step.Sent-wake), describe(step))
 			}
 		}
 	}
-	v.note(fmt.Sprintf("%d claims filled a concurrency limit", reached))
-	return v
 }

@@ -24,7 +24,7 @@ func TestQueues(t *testing.T) {
 		4:  {Kind: history.Send, Agent: "child", Value: "late", Outcome: history.Unknown},
 		5:  {Kind: history.Limit, Agent: "job", Key: "k", Number: 1, TTL: 10 * time.Millisecond},
 		6:  {Kind: history.Limit, Agent: "other", Key: "k", Number: 1, TTL: 10 * time.Millisecond},
-		7:  {Kind: history.Granted, Agent: "job", Epoch: 1, Revision: 1, Machine: 5 * ms},
+		7:  {Kind: history.Granted, Agent: "job", Epoch: 1, Revision: 2, Machine: 5 * ms},
 		8:  {Kind: history.Ended, Agent: "job", Epoch: 1, Revision: 3},
 		9:  {Kind: history.Granted, Agent: "other", Epoch: 1, Revision: 4, Machine: 15 * ms},
 		10: {},
@@ -34,7 +34,7 @@ func TestQueues(t *testing.T) {
 			valid[i].Outcome = history.OK
 		}
 	}
-	if w, l := check.WakeUps(valid), check.Limits(valid); !w.Good() || !l.Good() {
+	if w, l := check.WakeUps(valid), check.Limits(valid, 0); !w.Good() || !l.Good() {
 		t.Fatalf("%+v\n%+v", w, l)
 	}
 	for want, change := range map[string]func(ops []history.Op){
@@ -53,8 +53,38 @@ func TestQueues(t *testing.T) {
 	} {
 		ops := slices.Clone(valid)
 		change(ops)
-		if got := slices.Concat(check.WakeUps(ops).Violations, check.Limits(ops).Violations); !strings.Contains(strings.Join(got, "\n"), want) {
+		if got := slices.Concat(check.WakeUps(ops).Violations, check.Limits(ops, 0).Violations); !strings.Contains(strings.Join(got, "\n"), want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// Claim: a message and a timer must be handled in the order of their times.
+func TestWakeUps_Order(t *testing.T) {
+	const ms = int64(time.Millisecond)
+	for _, c := range []struct {
+		sent           int64
+		isMessageFirst bool
+		want           string
+	}{
+		{9 * ms, true, ""},
+		{11 * ms, false, ""},
+		{9 * ms, false, "[first-step-of-claim]: a timer overtook a message"},
+		{11 * ms, true, "overtook the timer"},
+	} {
+		message := history.Op{Kind: history.Step, Agent: "a", Version: 3, Epoch: 1, Reason: check.CauseMessage, Value: "m", Sent: c.sent}
+		wake := history.Op{Kind: history.Step, Agent: "a", Version: 2, Epoch: 1, Reason: check.CauseWake}
+		if c.isMessageFirst {
+			message.Version, message.Number, wake.Version = 2, 10, 3
+		}
+		v := check.WakeUps([]history.Op{
+			{Kind: history.Step, Agent: "a", Version: 1, Number: 10},
+			{Kind: history.Send, Agent: "a", Value: "m", Outcome: history.OK},
+			{Kind: history.Granted, Agent: "a", Epoch: 1, Revision: 3, Machine: 12 * ms},
+			message, wake,
+		})
+		if got := strings.Join(v.Violations, "\n"); v.Good() != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }

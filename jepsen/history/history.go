@@ -142,8 +142,9 @@ const (
 	// the step that saved the version, and Value is the message that the step consumed. The step sent
 	// the messages Values to Agents. Number is the wake time in Unix milliseconds, or 0.
 	Step Kind = "step"
-	// Limit declares the limit key Key of an agent. Number agents with that key may be claimed at
-	// once, or any number if Number is 0. Their claims must be at least TTL apart.
+	// Limit records a stored Version that gave its agent the limit key Key. Number agents with that key
+	// may be claimed at once, or any number if Number is 0. Their claims must be at least TTL apart.
+	// Reason is "" for the key's first limit, and otherwise names the way in which the limit changed.
 	Limit Kind = "limit"
 	// Stream appends Number chunks for each of the attempts in Values to the agent's output stream.
 	Stream Kind = "stream"
@@ -179,6 +180,8 @@ type Op struct {
 	Revision uint64 `json:"revision,omitempty"`
 	// Machine is the time of a save, grant or end on the cluster's clock, in Unix nanoseconds.
 	Machine int64 `json:"machine,omitempty"`
+	// Sent is the time on the same clock at which the message that a step consumed was sent.
+	Sent int64 `json:"sent,omitempty"`
 	// Stale is true if the read may return old data. The data must still be at least as new as the
 	// revision Least.
 	Stale bool   `json:"stale,omitempty"`

@@ -137,7 +137,7 @@ func runMutants(ctx context.Context, o *options, r *runner, out io.Writer) error
 		if err != nil {
 			return fmt.Errorf("mutant %s: %w", m.Name, err)
 		}
-		by, seed := "**nobody**", ""
+		by, seed := "**not detected**", ""
 		if found != nil {
 			by, seed = detectedBy(m, *found), fmt.Sprint(found.plan.Seed)
 		} else {

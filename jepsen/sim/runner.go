@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 	"github.com/hawserdb/hawser/jepsen/sim/world"
@@ -67,6 +68,8 @@ type runner struct {
 	mutant string
 	// keepAll is true if the files of passing runs are kept too.
 	keepAll, profile bool
+	// known lists the failures that do not fail a run.
+	known known.List
 }
 
 func (r *runner) open() (err error) {
@@ -127,7 +130,9 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 		o.cpu = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
 	if ended == nil {
-		return o, json.Unmarshal(result.Bytes(), &o.Result)
+		err = json.Unmarshal(result.Bytes(), &o.Result)
+		check.Excuse(o.Verdicts, r.known)
+		return o, err
 	}
 	words := crashPattern.Find(log.Bytes())
 	if o.cpu > world.MaxCPUTime(plan)-time.Second {

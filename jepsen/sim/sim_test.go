@@ -20,6 +20,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
@@ -46,6 +47,10 @@ const disasters = "bucket-drop@1s+2s,rotate-key@2s+2s,lose-cluster@6s+1s,rehears
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
 	r := &runner{dir: t.TempDir(), keepAll: true}
+	var err error
+	if r.known, err = known.Load(known.Sim); err != nil {
+		t.Fatal(err)
+	}
 	if err := r.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -108,6 +113,28 @@ func TestWorlds(t *testing.T) {
 			t.Errorf("no checker has found the loss: %+v, %v", got.findings(), err)
 		}
 	})
+}
+
+// Claim: every known failure of the simulator still occurs, and fails a run if its line is removed.
+func TestKnownFailures_FailWithoutTheirLines(t *testing.T) {
+	testutil.Long(t)
+	list, err := known.Load(known.Sim)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &runner{dir: t.TempDir()}
+	if err := r.build(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for i, f := range list {
+		r.known = slices.Delete(slices.Clone(list), i, i+1)
+		var out bytes.Buffer
+		err := explore(t.Context(), ordered(t, "-seed 1 -seeds 60 -shrink 0 -duration 20s -pace 4 -workloads queues -faults none"), r.run, &out)
+		if !errors.Is(err, errFound) || !strings.Contains(out.String(), f.Check) {
+			t.Errorf("without %s: %v; delete the line if its fault is fixed\n%s", f.Name, err, &out)
+		}
+		t.Logf("without %s: %v", f.Name, err)
+	}
 }
 
 // Claim: a seed always yields the same plan, and the printed command reproduces it.

@@ -27,7 +27,11 @@ import (
 //
 // A job wakes, creates two children by message, waits for both replies, sleeps, and finishes. Most
 // jobs have a limit. Each step of a job has only one cause, so no later event hides a lost wake-up.
-type Queues struct{ recorder *history.Recorder }
+// The shared agents mix messages with timers. Tenants add backlogs of tasks, whose limits change.
+type Queues struct {
+	recorder *history.Recorder
+	site     Site
+}
 
 // QueuesName is the name of the workload [Queues].
 const QueuesName = "queues"
@@ -42,19 +46,24 @@ const (
 	maxBacklog = 12
 	// maxFailingEpoch is the last epoch in which steps fail on purpose. It bounds the retry delays.
 	maxFailingEpoch = 4
+	// jobsPerSurge is the average number of jobs that a client starts for each call of startTenants.
+	jobsPerSurge = 4
 
 	// These labels record the cause of a step, the message that it consumed, and the recipients and
 	// payloads of the messages that it sent.
 	labelCause, labelConsumed, labelRecipients, labelSent = "cause", "consumed", "recipients", "sent"
+	// labelSentAt holds the cluster time of the consumed message, in Unix nanoseconds.
+	labelSentAt = "sent-at"
 )
 
 // jobLimits lists the limits that jobs choose from.
-var jobLimits = []history.Op{{}, {Key: "one", Number: 1}, {Key: "two", Number: 2}, {Key: "rate", TTL: 150 * time.Millisecond}}
+var jobLimits = []limit{{}, {Key: "one", Concurrency: 1}, {Key: "two", Concurrency: 2}, {Key: "rate", Interval: 150 * time.Millisecond}}
 
-// job is the state of a job. The other agents have no state.
+// job is the state of a job or of a task. The other agents have no state.
 type job struct {
 	IsStarted bool
 	Replies   int
+	Task      *task `json:",omitempty"`
 }
 
 // Name implements Workload.
@@ -80,10 +89,14 @@ func (q *Queues) Run(ctx context.Context, id int, conn *client.Client, rng *rand
 	})
 	sender := conn.Sender()
 	for ; ctx.Err() == nil; pause(ctx, rng, 250*time.Millisecond) {
-		if rng.IntN(2) == 0 {
+		switch {
+		case rng.IntN(2) == 0:
 			q.send(ctx, id, sender, fmt.Sprint(QueuesName, "/shared-", rng.IntN(sharedAgents)))
-		} else if !isBehind(ctx, conn) {
-			q.start(ctx, id, conn, rng)
+		case isBehind(ctx, conn):
+		case rng.IntN(1+jobsPerSurge) == 0:
+			q.startTenants(ctx, id, conn, rng)
+		default:
+			q.enqueue(ctx, id, conn, fmt.Sprintf("%s/job-%d-%d", QueuesName, id, q.recorder.Next()), 0, nil, oneOf(rng, jobLimits...))
 		}
 	}
 }
@@ -105,22 +118,13 @@ func (q *Queues) send(ctx context.Context, id int, sender *client.Sender, to str
 	})
 }
 
-// start creates a job that is due at once.
-func (q *Queues) start(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
-	name := fmt.Sprintf("%s/job-%d-%d", QueuesName, id, q.recorder.Next())
-	opts := []client.SaveOption{client.ExpectVersion(0), client.WakeAt(QueuesName, time.Time{})}
-	if limit := jobLimits[rng.IntN(len(jobLimits))]; limit.Key != "" {
-		limit.Client, limit.Kind, limit.Agent, limit.Outcome = id, history.Limit, name, history.OK
-		q.recorder.Record(limit)
-		bound := client.Label(hawser.LabelConcurrency, fmt.Sprint(limit.Number))
-		if limit.TTL != 0 {
-			bound = client.Label(hawser.LabelRate, fmt.Sprint("1/", limit.TTL.Milliseconds()))
-		}
-		opts = append(opts, client.Label(hawser.LabelLimit, limit.Key), bound)
-	}
-	write(ctx, q.recorder, history.Op{Client: id, Kind: history.Save, Agent: name, Value: name}, func(ctx context.Context) (hawser.Version, error) {
-		return conn.Agent(name).Save(ctx, nil, opts...)
-	})
+// enqueue saves an agent whose newest version is head, makes it due at once, and reports whether the save
+// was acknowledged.
+func (q *Queues) enqueue(ctx context.Context, id int, conn *client.Client, name string, head uint64, state []byte, l limit) bool {
+	op := history.Op{Client: id, Kind: history.Save, Agent: name, Value: fmt.Sprint(name, "@", head+1), Key: l.Key}
+	return write(ctx, q.recorder, op, func(ctx context.Context) (hawser.Version, error) {
+		return conn.Agent(name).Save(ctx, state, client.ExpectVersion(head), client.WakeAt(QueuesName, time.Time{}), l.labels())
+	}).Outcome == history.OK
 }
 
 // serve runs due agents until ctx is done.
@@ -148,11 +152,16 @@ func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurr
 	})
 }
 
-// stepOf runs one step of any agent of the queues workload: a job, a job's child, or an agent that
-// all clients send to. It records the step's cause and messages in the labels of the save.
+// stepOf runs one step of any agent of the queues workload: a job, a job's child, a task, or an agent
+// that all clients send to. It records the step's cause and messages in the labels of the save.
 func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 	if t.Woke() {
-		if t.With(client.Label(labelCause, check.CauseWake)); t.State.IsStarted {
+		switch t.With(client.Label(labelCause, check.CauseWake)); {
+		case isShared(name):
+			return nil
+		case t.State.Task != nil:
+			return t.State.Task.step(ctx, t)
+		case t.State.IsStarted:
 			return agent.Done
 		}
 		t.State.IsStarted = true
@@ -169,12 +178,16 @@ func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 	if err != nil {
 		return err
 	}
-	t.With(client.Label(labelConsumed, string(m.Payload)))
+	t.With(client.Label(labelConsumed, string(m.Payload)), client.Label(labelSentAt, fmt.Sprint(m.SentAt.UnixNano())))
 	switch parent, _, isChild := strings.Cut(name, "/child-"); {
 	case isChild: // a child never finishes, so that a duplicate start message would create a visible version
 		reply := "reply-of-" + name
 		t.Send(parent, []byte(reply))
 		t.With(client.Label(labelRecipients, parent), client.Label(labelSent, reply))
+	case isShared(name):
+		if rand.N(2) == 0 {
+			t.SleepFor(rand.N(time.Second))
+		}
 	case t.State.IsStarted:
 		if t.State.Replies++; t.State.Replies == childrenPerJob {
 			t.SleepFor(time.Duration(rand.N(3)) * rand.N(time.Second))
@@ -182,6 +195,9 @@ func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 	}
 	return nil
 }
+
+// isShared reports whether all clients send messages to the named agent.
+func isShared(name string) bool { return strings.Contains(name, "/shared-") }
 
 // Finish implements Finisher. It serves the agents until none has work left, or for [DrainTime]. It
 // then records all of their versions.
@@ -204,14 +220,17 @@ func (q *Queues) Finish(ctx context.Context, conn *client.Client) error {
 				return err
 			}
 			q.recordStep(v)
+			if err := q.recordLimit(v); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// listQueued returns the names of the workload's agents, and reports whether all jobs have finished and
-// the shared agents have no messages. It does not rely on the index of due agents. Children are listed
-// after their job, so the list contains the children of every finished job.
+// listQueued returns the names of the workload's agents, and reports whether all jobs and tasks have
+// finished and the shared agents have neither messages nor timers. It does not rely on the index of due
+// agents. Children are listed after their job, so the list contains the children of every finished job.
 func listQueued(ctx context.Context, conn *client.Client) (names []string, isIdle bool, err error) {
 	isIdle = true
 	for a, err := range conn.Agents(ctx, QueuesName) {
@@ -219,12 +238,12 @@ func listQueued(ctx context.Context, conn *client.Client) (names []string, isIdl
 			return nil, false, err
 		}
 		switch names = append(names, a.ID.Name); {
-		case strings.Contains(a.ID.Name, "/shared-"):
+		case isShared(a.ID.Name):
 			cp, err := conn.Agent(a.ID.Name).Restore(ctx)
 			if err != nil {
 				return nil, false, err
 			}
-			isIdle = isIdle && len(cp.Messages) == 0
+			isIdle = isIdle && len(cp.Messages) == 0 && cp.Version.Labels[hawser.LabelWake] == ""
 		case !strings.Contains(a.ID.Name, "/child-"):
 			isIdle = isIdle && a.Version != nil && client.Finished(*a.Version)
 		}
@@ -241,10 +260,13 @@ func (q *Queues) recordStep(v hawser.Version) {
 	if wake, err := strconv.ParseUint(v.Labels[hawser.LabelWake], 10, 64); err == nil {
 		op.Number = max(wake, 1)
 	}
+	if sent, err := strconv.ParseInt(v.Labels[labelSentAt], 10, 64); err == nil {
+		op.Sent = sent
+	}
 	q.recorder.Record(op)
 }
 
 // Check implements Workload.
-func (*Queues) Check(ops []history.Op, final check.Final) []check.Verdict {
-	return []check.Verdict{check.WakeUps(ops), check.Limits(ops), check.Fencing(ops, final)}
+func (q *Queues) Check(ops []history.Op, final check.Final) []check.Verdict {
+	return []check.Verdict{check.WakeUps(ops), check.Limits(ops, q.site.Hold), check.Fencing(ops, final)}
 }

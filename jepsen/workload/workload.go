@@ -69,6 +69,8 @@ type Site struct {
 	Cluster string `json:"cluster,omitempty"`
 	// Namespace is the namespace of all clients, or "" for the default namespace.
 	Namespace string `json:"namespace,omitempty"`
+	// Hold is the max time for which the cluster holds limited agents back, because it was just restored.
+	Hold time.Duration `json:"hold,omitempty"`
 	// Connect opens a connection for the client with the given ID. If Connect is nil, clients use
 	// the machine's network.
 	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`
@@ -80,7 +82,7 @@ func All(r *history.Recorder, site Site) []Workload {
 	return []Workload{
 		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: fencedresource.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
-		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r},
+		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site}, &Queues{recorder: r, site: site},
 		&Streams{recorder: r},
 	}
 }

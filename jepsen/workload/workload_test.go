@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/httpclient"
+	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -57,7 +58,10 @@ func TestWorkloads(t *testing.T) {
 		has := func(kind history.Kind) bool {
 			return slices.ContainsFunc(ops, func(op history.Op) bool { return op.Kind == kind && op.Outcome == history.OK })
 		}
-		return has(history.Archive) && has(history.Transfer) && check.Limits(ops).Checked > 0
+		isLimited := func(op history.Op) bool {
+			return op.Kind == history.Save && op.Outcome == history.OK && strings.HasPrefix(op.Agent, workload.QueuesName) && op.Key != ""
+		}
+		return has(history.Archive) && has(history.Transfer) && slices.ContainsFunc(ops, isLimited)
 	})
 	ops, final, err := end(t.Context(), all, conn, watcher, recorder)
 	if err != nil {
@@ -68,8 +72,13 @@ func TestWorkloads(t *testing.T) {
 		own := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !strings.HasPrefix(op.Agent, w.Name()+"/") })
 		verdicts = append(verdicts, w.Check(own, final.Below(w.Name()))...)
 	}
+	list, err := known.Load(known.Sim)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check.Excuse(verdicts, list)
 	for _, v := range verdicts {
-		if t.Logf("%s: %d checked", v.Name, v.Checked); !v.Good() || v.Checked == 0 {
+		if t.Logf("%s: %d checked %s", v.Name, v.Checked, v.Known.Lines()); !v.Good() || v.Checked == 0 {
 			t.Errorf("%+v", v)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	gometrics "github.com/armon/go-metrics"
 
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 	"github.com/hawserdb/hawser/jepsen/check"
@@ -161,7 +162,7 @@ func (w *world) start(ctx context.Context) error {
 
 	site := workload.Site{Resource: resourceAddr, Connect: w.connect, Files: w.backups.credentials()}
 	if w.number > 0 { // the checkers expect a namespace without the agents of earlier clusters
-		site.Namespace = fmt.Sprint("cluster-", w.number+1)
+		site.Namespace, site.Hold = fmt.Sprint("cluster-", w.number+1), queue.RestoreGrace
 	}
 	w.trial = &runner.Runner{
 		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, ExternalClients: true, Samples: 30,

@@ -1,0 +1,146 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package check_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/history"
+	"github.com/hawserdb/hawser/jepsen/known"
+)
+
+// queueScript builds a history of served agents. Each event takes one revision and one millisecond.
+type queueScript struct {
+	ops              []history.Op
+	now              uint64
+	versions, epochs map[string]uint64
+}
+
+func (s *queueScript) add(op history.Op) {
+	s.now++
+	op.Revision, op.Machine = s.now, int64(s.now)*int64(time.Millisecond)
+	s.ops = append(s.ops, op)
+}
+
+// save saves the named agents with a limit. Their key is the first letter of their name.
+func (s *queueScript) save(limit history.Op, names ...string) {
+	for _, name := range names {
+		s.versions[name]++
+		limit.Kind, limit.Agent, limit.Key, limit.Version = history.Limit, name, name[:1], s.versions[name]
+		s.add(limit)
+		s.ops = append(s.ops, history.Op{Kind: history.Step, Agent: name, Version: limit.Version, Machine: s.ops[len(s.ops)-1].Machine})
+	}
+}
+
+func (s *queueScript) grant(names ...string) {
+	for _, name := range names {
+		s.epochs[name]++
+		s.add(history.Op{Kind: history.Granted, Agent: name, Epoch: s.epochs[name]})
+	}
+}
+
+// run claims and releases each of the named agents.
+func (s *queueScript) run(names ...string) {
+	for _, name := range names {
+		s.grant(name)
+		s.add(history.Op{Kind: history.Ended, Agent: name, Epoch: s.epochs[name]})
+	}
+}
+
+// overtake creates and runs three agents without a limit.
+func (s *queueScript) overtake() {
+	s.save(history.Op{}, "x1", "x2", "x3")
+	s.run("x1", "x2", "x3")
+}
+
+func limitsOf(play func(*queueScript), hold time.Duration) check.Verdict {
+	s := &queueScript{versions: map[string]uint64{}, epochs: map[string]uint64{}}
+	play(s)
+	return check.Limits(s.ops, hold)
+}
+
+func starve(s *queueScript) {
+	s.save(history.Op{Number: 2}, "a1", "a2", "a3", "b1")
+	s.run("a1", "a2", "a3", "b1")
+}
+
+// Claim: the checker follows a key's current limit, and names the facts of each wait that is too long.
+func TestLimits_ChangesAndTurns(t *testing.T) {
+	one, two, slow := history.Op{Number: 1}, history.Op{Number: 2}, history.Op{TTL: time.Hour}
+	by := func(reason string, limit history.Op) history.Op { limit.Reason = reason; return limit }
+	// change returns a script in which a1 is claimed, the limit changes, newer agents run, and a2 runs last.
+	change := func(first, second history.Op, saved ...string) func(*queueScript) {
+		return func(s *queueScript) {
+			s.save(first, "a1", "a2")
+			s.grant("a1")
+			s.save(second, saved...)
+			s.overtake()
+			s.add(history.Op{Kind: history.Ended, Agent: "a1", Epoch: 1})
+			s.now += uint64(first.TTL.Milliseconds())
+			s.run("a2")
+		}
+	}
+	for name, c := range map[string]struct {
+		play func(*queueScript)
+		hold time.Duration
+		want string
+	}{
+		"starved":     {play: starve, want: "[behind-older-backlog backlog-has-current-limit]"},
+		"restored":    {play: starve, hold: time.Second},
+		"in turns":    {play: func(s *queueScript) { s.save(two, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "b1", "a3") }},
+		"no limit":    {play: func(s *queueScript) { s.save(history.Op{}, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "a3", "b1") }},
+		"passed over": {play: func(s *queueScript) { s.save(two, "a1"); s.overtake(); s.run("a1") }, want: "[backlog-has-current-limit]"},
+		"full":        {play: change(one, one)},
+		"slow":        {play: change(slow, slow)},
+		"relabelled":  {play: change(slow, by(check.ChangeRelabel, two), "a2"), want: "[within-old-interval backlog-has-current-limit]"},
+		"missed":      {play: change(slow, by(check.ChangeRelabel, two), "a3")},
+		"deployed":    {play: change(slow, by(check.ChangeDeploy, two), "a1"), want: "[within-old-interval backlog-has-old-limit]"},
+		"removed":     {play: change(one, by(check.ChangeDeploy, history.Op{}), "a1"), want: "[old-concurrency-full backlog-has-old-limit]"},
+		"raised": {play: func(s *queueScript) {
+			s.save(one, "a1", "a2")
+			s.save(by(check.ChangeDeploy, two), "a1")
+			s.grant("a1", "a2")
+		}},
+		"lowered": {want: "claimed at once", play: func(s *queueScript) {
+			s.save(two, "a1", "a2")
+			s.save(by(check.ChangeRelabel, one), "a1", "a2")
+			s.grant("a1", "a2")
+		}},
+	} {
+		v := limitsOf(c.play, c.hold)
+		if got := strings.Join(v.Violations, "\n"); v.Good() != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// Claim: a known failure is counted, and hides no other violation, however often it occurs.
+func TestExcuse(t *testing.T) {
+	list := known.List{{Name: "starved", Check: "progress/keys-take-turns", Needs: []string{"behind-older-backlog"}}}
+	verdicts := []check.Verdict{limitsOf(starve, 0), limitsOf(func(s *queueScript) {
+		for i := range 30 {
+			names := strings.Fields(fmt.Sprintf("a%d-1 a%[1]d-2 a%[1]d-3 b%[1]d", i))
+			s.save(history.Op{Number: 2}, names...)
+			s.run(names...)
+		}
+		s.save(history.Op{Number: 1}, "c1")
+		s.overtake()
+		s.save(history.Op{Number: 1}, "c2")
+		s.grant("c1", "c2")
+	}, 0)}
+	if check.Excuse(verdicts, nil); verdicts[0].Good() {
+		t.Error("an empty list excuses a violation")
+	}
+	check.Excuse(verdicts, list)
+	if v := verdicts[0]; !v.Good() || v.Known["starved"] != 1 {
+		t.Errorf("%+v", v)
+	}
+	if v := verdicts[1]; len(v.Violations) != 2 || v.Known["starved"] != 30 || !strings.Contains(v.Violations[v.Classes[0].Example], `the key "c" could run`) {
+		t.Errorf("%+v", v)
+	}
+}
