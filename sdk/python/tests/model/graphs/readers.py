@@ -1,0 +1,109 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks that the readers of a thread's stream show the thread's answers."""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import os
+import pathlib
+import re
+import subprocess
+from collections.abc import Collection
+from typing import Any
+
+from hawserdb import Agent, Invalid, NotFound, StreamEvent
+from hawserdb.langgraph import HawserSaver
+from model.graphs.kit import SECRET
+from model.invariants import Invariant, Violation
+
+MANUAL = pathlib.Path(__file__).parents[5] / "docs" / "streams.md"
+BROWSER = pathlib.Path(__file__).with_name("browser.mjs")
+PAGE_TIMEOUT = 300  # seconds
+# A word in the text of an answer that no streaming model call has to produce, and the fact for that origin.
+ORIGINS = {"<cached": "cached", "[REDACTED": "redacted", "<written": "written", "<edited": "written"}
+
+
+def check(saver: HawserSaver, thread: Any, stored_as: str, messages: list[str], facts: Collection[str]) -> None:
+    """Compare a stream with its thread's messages. The thread has no run, and ``stored_as`` is the name of its agent.
+
+    A run stores all its events before it ends, so this function waits for nothing.
+    """
+    answers = [text for message in messages if message.startswith("ai: ") and (text := message.removeprefix("ai: "))]
+    # The manual names the stream langgraph/THREAD. Once the saver can map an id to its agent, a reader uses that call.
+    agent = saver.agent(thread) if hasattr(saver, "agent") else saver.hawser.agent(f"langgraph/{thread}")
+    count = _count(saver, agent.name)
+    if not count and _count(saver, stored_as):
+        odd = ["unusual-id"] if agent.name != stored_as else []
+        raise Violation(Invariant.STREAMS, "name", f"the stream {agent.name!r} is empty; the text is in {stored_as!r}", odd)
+    events = _follow(agent, count)
+    if any(SECRET in event.value for event in events if event.type == "chunk"):
+        raise Violation(Invariant.STREAMS, "leak", "the stream contains the text of a model with the tag nostream", facts)
+    steps: dict[str, str] = {}
+    for event in events:
+        if event.type == "chunk":
+            steps[event.step] = steps.get(event.step, "") + event.value
+        elif event.type == "reset":
+            steps.pop(event.step, None)
+    _compare("".join(steps.values()), answers, facts)
+    if count and not _is_right(shown := _page(agent, count), answers, facts):
+        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}", facts)
+    last = {event.step: event.type for event in events}
+    if uncommitted := [step for step in steps if last[step] != "commit"]:
+        raise Violation(Invariant.STREAMS, "commit", f"the thread has saved the steps {uncommitted}, which have no commit", facts)
+
+
+def _compare(shown: str, answers: list[str], facts: Collection[str]) -> None:
+    """Check the text of a reader that keeps the steps apart."""
+    message = f"a reader that keeps steps apart shows {shown!r} for the answers {answers}"
+    pieces, saved = collections.Counter(_pieces(shown)), collections.Counter(answers)
+    if missing := saved - pieces:
+        origins = [next((fact for word, fact in ORIGINS.items() if word in text), "streamed") for text in missing]
+        raise Violation(Invariant.STREAMS, "missing", message, [*facts, "streamed" if "streamed" in origins else origins[0]])
+    if pieces - saved:
+        raise Violation(Invariant.STREAMS, "stale", message, facts)
+    if not _is_right(shown, answers, facts):
+        raise Violation(Invariant.STREAMS, "order", message, facts)
+
+
+def _pieces(shown: str) -> list[str]:
+    return re.findall(r"<[^<>]*>?|[^<]+", shown)
+
+
+def _is_right(shown: str, answers: list[str], facts: Collection[str]) -> bool:
+    """Report whether a text consists of the whole answers. Only a graph with parallel nodes may show them in another order."""
+    return sorted(_pieces(shown)) == sorted(answers) if "parallel" in facts else shown == "".join(answers)
+
+
+def _count(saver: HawserSaver, name: str) -> int:
+    """Return the number of stored events."""
+    count, offset = 0, "-1"
+    while True:
+        try:
+            response = saver.hawser.call("GET", f"streams/{name}", query={"offset": offset})
+        except (Invalid, NotFound):
+            return 0
+        count += len(page := response.json())
+        if not page:
+            return count
+        offset = response.headers["Stream-Next-Offset"]
+
+
+def _follow(agent: Agent, count: int) -> list[StreamEvent]:
+    if not count:
+        return []
+    with agent.follow_stream() as reader:
+        return list(itertools.islice(reader, count))
+
+
+def _page(agent: Agent, count: int) -> str:
+    """Run the manual's page in Node.js, and return its text after ``count`` events."""
+    page = MANUAL.read_text(encoding="utf-8").split("## Read in a browser")[1].split("```js\n")[1].split("```")[0]
+    env = {**os.environ, "STREAM_URL": agent.sign_stream().url, "STREAM_EVENTS": str(count)}
+    command = ["node", "--import", BROWSER.as_uri(), "--input-type=module"]
+    result = subprocess.run(command, input=page, env=env, capture_output=True, text=True, timeout=PAGE_TIMEOUT, check=False)
+    if result.returncode:
+        raise RuntimeError(f"the page of {MANUAL} has failed: {result.stderr}")
+    return result.stdout
