@@ -20,6 +20,9 @@ from model.served.player import play
 from model.served.rendering import sources
 from model.served.toolchain import prepare
 
-OPTIONAL = ("async", "schema", "slots", "in", "saved", "wake", "absolute", "keep", "hurry", "worker", "agent", "at", "release")
+OPTIONAL = (
+    "async", "schema", "slots", "in", "saved", "wake", "absolute",
+    "hurry", "keep", "keep_sender", "worker", "agent", "at", "release",
+)  # fmt: skip
 
 __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]

@@ -116,7 +116,7 @@ class _Generator:
         """Return events that begin a situation, continue within it, and end it."""
         rng = self.rng
         kinds = sorted(self.features & {"outage", "deploy", "hold", "node", "restore"})
-        if not kinds or not depth or (depth < 2 and rng.random() < 0.7):
+        if not kinds or not depth or (depth < 2 and rng.random() < 0.6):
             return self.traffic()
         kind = rng.choice(kinds)
         if kind == "outage":
@@ -132,7 +132,10 @@ class _Generator:
             return [begin, self.send(), *fault, {"kind": "release"}]
         if kind == "node":
             return [*self.traffic(), {"kind": rng.choice(("kill_node", "pause_node")), **self.maybe(0.5, "release")}]
-        return [{"kind": "backup"}, *self.episode(depth - 1), {"kind": "restore", **self.maybe(0.5, "keep")}, *self.traffic()]
+        end = {"kind": "restore", **self.maybe(0.5, "keep"), **self.maybe(0.3, "keep_sender")}
+        inner = self.episode(depth - 1)
+        inner.insert(rng.choice((0, rng.randint(0, len(inner)))), {"kind": "backup"})
+        return [*inner, end, *self.traffic()]
 
     def outage(self, depth: int) -> list[Op]:
         kind = self.pick({"stop": 2, "kill": 2, "pause": 1})

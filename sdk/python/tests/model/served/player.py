@@ -14,6 +14,7 @@ import sys
 import time
 from dataclasses import dataclass
 
+from hawserdb import Hawser, HawserError
 from model.invariants import Invariant, Violation
 from model.plans import Plan
 from model.served import program, toolchain
@@ -41,9 +42,12 @@ class Backup:
 def play(plan: Plan, stage: Stage) -> None:
     """Play a plan, then end all its faults and check that the agents finish their work."""
     player = _Player(plan, stage)
-    for event in plan["events"]:
-        player.play(event)
-    player.finish()
+    try:
+        for event in plan["events"]:
+            player.play(event)
+        player.finish()
+    finally:
+        player.sender.close()
 
 
 class _Player:
@@ -53,6 +57,7 @@ class _Player:
         self.attempts = Attempts(stage, plan["language"])
         self.reference = self.new_reference()
         self.cluster = Cluster(stage)
+        self.sender, self.sender_era = Hawser(stage.node.url, timeout=120), 0
         self.readers = collections.defaultdict[str, Reader](Reader)
         self.has_streams = any(op["kind"] == "stream" for step in plan["steps"] for op in step["ops"])
         self.newest = self.current = 0  # the last build that was deployed, and the build that new workers run
@@ -111,7 +116,12 @@ class _Player:
             if name in self.reference.agents:
                 self.sent += 1
                 earliest, mail = self.cluster.now(), f"m{self.sent}"
-                self.stage.hawser.agent(f"{PREFIX}/{name}").send({"id": mail, "step": step}, create=True)
+                try:
+                    self.sender.agent(f"{PREFIX}/{name}").send({"id": mail, "step": step}, create=True)
+                except HawserError as error:
+                    is_older = self.sender_era < self.attempts.era
+                    facts = ["sender-outlives-restore"] * is_older + ["sequence-gap"] * ("would leave a gap" in str(error))
+                    raise Violation(Invariant.MESSAGES, "send-fails", f"the test cannot send {mail}: {error}", facts) from error
                 self.reference.apply(Mail(mail, "the test", name, earliest, self.cluster.now()))
 
     def on_advance(self, event: Op) -> None:
@@ -178,7 +188,7 @@ class _Player:
         self.backup = Backup(archive, before, list(self.reference.history), results)
 
     def on_restore(self, event: Op) -> None:
-        """Lose the cluster and restore the last backup. Without ``keep``, the workers are lost too."""
+        """Lose the cluster and restore the last backup. The workers and the sender restart, unless the event keeps them."""
         backup, self.backup = self.backup, None
         if not backup:
             return
@@ -192,6 +202,9 @@ class _Player:
         self.stage.node.restore(backup.archive)
         self.advance(0)
         self.rewind(backup)
+        if not event.get("keep_sender"):
+            self.sender.close()
+            self.sender, self.sender_era = Hawser(self.stage.node.url, timeout=120), self.attempts.era
         self.stage.count("restores")
         for number in builds:
             self.start(number)
@@ -301,11 +314,12 @@ class _Player:
             with self.stage.lock:
                 progress = Progress(self.reference, self.attempts, program.slots(self.plan))
                 late, is_full = progress.late(self.cluster.now()), progress.askers_fill_slots()
-                may_retry = self.newest or any(each.at == "error" or each.is_overtaken for each in self.attempts.all.values())
+                may_retry = self.newest or any(each.at != "end" or each.is_overtaken for each in self.attempts.all.values())
+                waiting = sum(bool(each.asks) or self.attempts.is_held(each) for each in self.attempts.open())
             if not late:
                 return None
             if may_retry and self.skips < MAX_SKIPS and time.monotonic() > skipped_at + SKIP_AFTER:
-                if (queue := self.cluster.queue())["sleeping"] and not queue["due"]:
+                if (queue := self.cluster.queue())["sleeping"] and not queue["due"] and queue["running"] <= waiting:
                     self.skips += 1
                     self.advance(MAX_RETRY_DELAY)
                 skipped_at = time.monotonic()

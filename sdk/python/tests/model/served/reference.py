@@ -146,8 +146,7 @@ class Reference:
         askers = self._attempts.askers.get(attempt.cause)
         earlier.append(attempt.receipt)
         if askers:
-            # A question needs no claim, so an owner that has just lost its agent may still send it again.
-            if len(earlier) > 1 and not any(asker.is_overtaken for asker in askers):
+            if len(earlier) > 1 and not self._may_ask_again(askers):
                 facts = ["asked-across-restore"] * (len({asker.era for asker in askers}) > 1)
                 raise self._violation(Invariant.ONCE, "question-repeats", saved, f"answers {attempt.cause} again", *facts)
             return
@@ -161,6 +160,16 @@ class Reference:
         if agent.wake is not None and agent.wake + SLACK < min(mail.earliest, attempt.since):
             raise self._violation(Invariant.MESSAGES, "message-overtakes", saved, f"handles {mail.id} before an earlier wake time")
         agent.inbox.remove(mail)
+
+    def _may_ask_again(self, askers: list[Attempt]) -> bool:
+        """Report whether the attempts may have sent their question more than once.
+
+        A question needs no claim, so an owner that has just lost its agent may still send it. A question also
+        becomes a new one if its agent has saved another step between two attempts.
+        """
+        receipts = sorted(asker.receipt for asker in askers)
+        between = [each for each in self.agents[askers[0].agent].log if receipts[0] < each < receipts[-1] and each not in receipts]
+        return bool(between) or any(asker.is_overtaken for asker in askers)
 
     def _run(self, agent: Agent, attempt: Attempt, saved: Saved, wake: tuple[float, float] | None) -> tuple[float, float] | None:
         """Apply the operations of a step, and return the range of the next wake time."""
