@@ -124,7 +124,7 @@ class _Generator:
         if kind == "deploy":
             begin = {"kind": "deploy", "edits": self.edits(), **self.maybe(0.3, "keep")}
             end = [{"kind": "rollback", **self.maybe(0.2, "keep")}, *self.traffic()] * (rng.random() < 0.7)
-            return [begin, self.send(), *self.episode(depth - 1) * (rng.random() < 0.3), *end]
+            return [begin, self.send(), *(self.episode(depth - 1) if rng.random() < 0.3 else ()), *end]
         if kind == "hold":
             points = ["begin", "end", "end"] + ["effect"] * ("effect" in self.features) + ["answer"] * ("ask" in self.features)
             begin = {"kind": "hold", "at": rng.choice(points), **self.maybe(0.3, "agent", rng.choice(self.agents))}

@@ -28,6 +28,7 @@ from model.stage import Stage
 MAX_RETRY_DELAY = 61  # seconds
 MAX_SKIPS = 100  # retry delays that one plan may skip by advancing the clock
 SKIP_AFTER = 0.2  # seconds between two skips
+GO_RESTORE_TIMEOUT = 10  # seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s
 LINGER = 1.5  # seconds that a pause of the node lasts, and that the test waits for activity that it does not require
 
 
@@ -192,22 +193,25 @@ class _Player:
         backup, self.backup = self.backup, None
         if not backup:
             return
-        lost = [] if event.get("keep") else [worker for worker in self.attempts.workers.values() if worker.process.is_alive]
-        builds = [worker.build.number for worker in lost if worker.is_serving]
-        for worker in lost:
-            worker.process.kill()
+        builds = {worker.name: worker.build.number for worker in self.serving()}
+        if not event.get("keep"):
+            self.kill_all()
+        began = time.monotonic()
         self.stage.node.kill()
         with self.stage.lock:
             self.attempts.era, self.attempts.results = self.attempts.era + 1, backup.results
         self.stage.node.restore(backup.archive)
+        if self.plan["language"] == "go" and time.monotonic() - began > GO_RESTORE_TIMEOUT:
+            self.kill_all()
         self.advance(0)
         self.rewind(backup)
         if not event.get("keep_sender"):
             self.sender.close()
             self.sender, self.sender_era = Hawser(self.stage.node.url, timeout=120), self.attempts.era
         self.stage.count("restores")
-        for number in builds:
-            self.start(number)
+        for name, number in builds.items():
+            if self.attempts.workers[name].process.was_signalled:
+                self.start(number)
 
     def rewind(self, backup: Backup) -> None:
         """Check the restored versions, and set the reference back to them."""
@@ -237,6 +241,10 @@ class _Player:
         """Return the worker that an event names by its position, or else all workers."""
         workers = self.serving()
         return [workers[event["worker"] % len(workers)]] if workers and "worker" in event else workers
+
+    def kill_all(self) -> None:
+        for worker in self.attempts.workers.values():
+            worker.process.kill()
 
     def start(self, number: int) -> None:
         name, language = f"w{len(self.attempts.workers) + 1}-v{number}", self.plan["language"]
