@@ -118,9 +118,7 @@ def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> in
             report(label, result, options)
     for kind, (label, first, result) in sorted(firsts.items()):
         print(f"{'known ' if result.known else 'FAILED'} {kind[1]:50} {hits[kind]:3} plans, first {label} after {first:.0f} s")
-    print(
-        f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total() - failed} known and {failed} new failures"
-    )
+    print(f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total() - failed} known and {failed} new failures")
     return 1 if failed or not played else 0
 
 

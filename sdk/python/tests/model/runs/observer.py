@@ -1,0 +1,140 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The world's handler for generated runs, and the comparison of the runs' statuses with the reference."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import re
+import time
+from typing import Any
+
+from hawserdb.durable import RunStatus
+from model.invariants import Invariant, Violation
+from model.runs.reference import Call, Execution, Reference, Run
+from model.stage import Stage
+
+CONNECT_SECONDS = 1.5  # a first connection takes at least this long
+DOUBT = "or: again"  # the end of the question about a step with once whose outcome is unknown
+
+
+class Observer:
+    def __init__(self, stage: Stage, reference: Reference, threads: int) -> None:
+        self.stage, self.reference, self.threads = stage, reference, threads
+        self.receipts = itertools.count(1)
+        self.gone: set[int] = set()  # the processes whose reports no longer count
+        stage.listen(self.handle)
+
+    def handle(self, message: dict[str, Any]) -> Any:
+        """Pass a report to the reference, and hold a call until the plan releases it."""
+        reference, kind = self.reference, message["kind"]
+        if message["pid"] in self.gone:
+            self.stage.hold(lambda: False)
+        reference.changes += 1
+        run = reference.runs[message["run"]]
+        if kind == "begin":
+            self.stage.note(f"  {run.name} {'replays' if run.executions else 'begins'} in version {message['version']}")
+            reference.begin(run.name, message["id"], Execution(message["execution"], message["version"], message["pid"]))
+            self.stage.count("replays after a deploy" if run.has_crossed else "replays" if run.executions[1:] else "runs")
+            return None
+        execution = next(each for each in run.executions if each.id == message["execution"])
+        op = run.ops(execution.version)[message["op"]]
+        record = run.records[op["id"]]
+        if kind == "reach":
+            reference.reach(run, execution, op)
+        elif kind == "saw":
+            if record.outcomes != [message["outcome"]]:
+                self.stage.note(f"  {run.name} {op['id']} = {message['outcome']!r}")
+                self.stage.count(op.get("host") or op["kind"])
+            reference.saw(run, execution, op, message["outcome"])
+        elif kind == "broken":
+            raise run.violation(Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}", [op])
+        elif kind == "call" or not any(not call.is_held for call in record.calls):  # only the first connection is slow
+            call = Call(f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id)
+            if kind == "call":
+                self.stage.note(f"  {run.name} calls {call.receipt}")
+                reference.call(run, op, call)
+            else:
+                record.calls.append(call)
+            end = time.monotonic() + CONNECT_SECONDS * (kind == "connect")
+            self.stage.hold(lambda: not call.is_held)
+            self.stage.lock.wait_for(lambda: False, max(end - time.monotonic(), 0))
+            return {"receipt": call.receipt, "failure": call.failure}
+        return None
+
+    def compare(self, run: Run, status: RunStatus | None) -> Violation | None:
+        """Return what a run has yet to do before it waits for the next event. Raise if it has done something wrong."""
+        if run.is_cancelled:
+            is_over = not status or status.state in ("cancelled", "done", "failed")
+            return None if is_over else run.violation(Invariant.PROGRESS, "not-cancelled", f"it is {status}", [])
+        busy = [each for each in self.reference.runs.values() if each is not run and _has_calls_in_flight(each)]
+        if not status or not run.executions or run.retry == "due":
+            is_due = len(busy) < self.threads and (run.retry or "/" not in run.name)  # a parent answers for the start of its child
+            return run.violation(Invariant.PROGRESS, "not-started", "no worker executes it", []) if is_due else None
+        pending = run.pending()
+        if status.state == "failed" and not re.search("Declined|RunFailed", status.reason):
+            raise run.violation(Invariant.PROGRESS, "failed", f"it has failed: {status.reason}", pending)
+        if status.state == "waiting" and not status.owner:
+            return self._compare_questions(run, status)
+        stuck = self._stuck(run, status)
+        return None if len(busy) >= self.threads and not status.owner else stuck
+
+    def _stuck(self, run: Run, status: RunStatus) -> Violation | None:
+        pending, held = run.pending(), run.held()
+        if not pending or run.culprit:
+            if held or (status.state == ("failed" if pending else "done") and not status.owner):
+                return None
+            return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}", pending)
+        if held and self._may_be_asking(run):  # a question stops all branches, and appears when their steps have ended
+            return None
+        if ready := [op for op in pending if not self.reference.is_blocked(run, op)]:
+            return run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}", ready[:1])
+        if held:
+            return None
+        if status.state != "sleeping" or status.owner:
+            return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}", pending)
+        self._confirm(run, [op["id"] for op in pending])
+        return None
+
+    def _may_be_asking(self, run: Run) -> bool:
+        for op in run.pending():
+            if (op["kind"] == "ask" and self.reference.is_blocked(run, op)) or (op.get("once") and run.executions[1:]):
+                return True
+        return run.has_crossed or (len(run.executions) > 1 and any("pool" in op for op in run.pending()))
+
+    def _compare_questions(self, run: Run, status: RunStatus) -> Violation | None:
+        ops, due = run.ops(run.executions[-1].version), None
+        for text in status.questions:
+            name = text.removesuffix("?")
+            if name in run.ops():
+                record = run.records[name]
+                if (
+                    name not in ops
+                    or record.answers
+                    or record.outcomes
+                    or self.reference.now >= self.reference.deadline(run, ops[name])
+                ):
+                    due = run.violation(Invariant.QUESTIONS, "stale", f"{text} is still open", [run.ops()[name]])
+                self._confirm(run, [name])
+            elif not self.is_expected(run, text):
+                raise run.violation(Invariant.QUESTIONS, "needless", f"it asks: {text}", run.pending())
+        return due
+
+    def is_expected(self, run: Run, question: str) -> bool:
+        """Report whether the rules allow a question that is not the program's own."""
+        if question.endswith(DOUBT):
+            has_fault = self.reference.has_short_claims or "terminate" in run.events
+            return has_fault and any(op.get("once") and not run.records[name].outcomes for name, op in run.ops().items())
+        return run.may_ask_about_replay()
+
+    def _confirm(self, run: Run, names: list[str]) -> None:
+        """Note that waits are recorded, because their run has left its worker."""
+        for record in (run.records[name] for name in names):
+            if record.latest == math.inf:
+                record.latest = self.reference.now
+
+
+def _has_calls_in_flight(run: Run) -> bool:
+    return any(call.is_held and not call.is_dead for record in run.records.values() for call in record.calls)
