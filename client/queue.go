@@ -60,6 +60,9 @@ type DueClaim struct {
 	Reason hawser.DueReason
 	// Time is the cluster time of the grant. Compare the agent's wake time with it.
 	Time time.Time
+	// HasTestClock reports whether the node has a test clock. The cluster's time can then jump, so
+	// read it from [Cluster.Status] instead of extrapolating Time.
+	HasTestClock bool
 	// Failures counts the postponements and expired claims since the agent's last save.
 	Failures int
 	// Checkpoint is the result that [Claim.Restore] would return. It is nil if the state is large
@@ -167,6 +170,7 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 			claims = append(claims, DueClaim{
 				Claim: c.Agent(head.Agent.Name).newClaim(h), Topic: m.GetTopic(), Reason: hawser.DueReason(m.GetReason()),
 				Time: resp.GetTime().AsTime(), Failures: int(m.GetFailures()), Checkpoint: c.checkpointOf(m, head, resp.GetHeader()),
+				HasTestClock: resp.GetHasTestClock(),
 			})
 		}
 	}

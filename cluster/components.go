@@ -100,8 +100,9 @@ func (n *Node) startMemberComponents() {
 	n.service.Start(&service.Backend{
 		Self: n.id, Machine: n.machine, Gate: n.gate, Proposer: n.proposer, Reads: n.reads, Members: n.manager,
 		Leader: n.leader, Term: n.replica.Term, Conn: n.port.Conn, Describe: n.status,
-		Compact: n.compact, AdvanceClock: n.advanceClock, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Dispatcher: &n.dispatcher, Now: n.now,
+		Compact: n.compact, Trend: n.trend.Points, Leases: n.leases, Health: n.health, Hub: n.hub, Dispatcher: &n.dispatcher, Now: n.now,
 		LastCopy: n.lastCopy, Access: n.guard, Streams: n.streams, CheckUpgraded: func() error { return n.upgrade().CheckUpgraded() },
+		AdvanceClock: n.advanceClock, HasTestClock: n.testClock != nil,
 	})
 	n.catchUp.Start()
 }

@@ -59,6 +59,14 @@ func (c *testClock) announceJump() {
 	c.jumped = make(chan struct{})
 }
 
+// TestClock returns a function that reads the node's test clock, or nil if the node has none.
+func (n *Node) TestClock() func() time.Time {
+	if n.testClock == nil {
+		return nil
+	}
+	return n.testClock.Now
+}
+
 // openTestClock replaces the node's wall clock with a test clock, if the configuration asks for one.
 func (n *Node) openTestClock() error {
 	if !n.cfg.Tuning.TestClock {

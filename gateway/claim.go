@@ -43,6 +43,7 @@ type holdAnswer struct {
 	Head     uint64            `json:"head" doc:"claims only: the number of the agent's newest version, or 0 for none"`
 	Version  *jsonview.Version `json:"version,omitempty" doc:"claims only: the agent's newest version"`
 	Position uint32            `json:"position" doc:"number of waiters ahead of this lease"`
+	Time     int64             `json:"time_ms,omitempty" doc:"if granted: the cluster time, in milliseconds since 1970"`
 	Seen     seen              `json:"-" header:"Hawser-Seen"`
 }
 
@@ -82,6 +83,7 @@ func viewGrant(got *hawserv1.AcquireResponse) *holdAnswer {
 	out := &holdAnswer{Granted: got.GetGranted(), Fence: jsonview.Fence(got.GetToken()), Position: got.GetPosition()}
 	if out.Granted {
 		out.Seen = seen{hawser.Generation(got.GetHeader().GetGeneration()), got.GetSeen()}
+		out.Time = got.GetHeader().GetMachineTime().AsTime().UnixMilli()
 	}
 	if got.GetHead() != nil {
 		head := jsonview.OfVersion(wire.VersionFromProto(got.GetHead()))

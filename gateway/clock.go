@@ -5,6 +5,8 @@ package gateway
 
 import (
 	"context"
+	"net/http"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -12,6 +14,14 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
+
+// reportTestClock sets the response header Test-Clock, if the node has a test clock. The value is the
+// time at which the request arrived, in milliseconds since 1970.
+func (s *Server) reportTestClock(h http.Header) {
+	if s.cfg.TestClock != nil {
+		h.Set("Test-Clock", strconv.FormatInt(s.cfg.TestClock().UnixMilli(), 10))
+	}
+}
 
 type advanceRequest struct {
 	Advance struct {

@@ -14,6 +14,7 @@ import (
 	"path"
 	"runtime/debug"
 	"sync"
+	"time"
 
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
@@ -55,6 +56,9 @@ type Config struct {
 	// Cluster returns the ID of the node's cluster, the ID of the cluster that it has replaced, and
 	// its generation. If it is nil, this server ignores the header Cluster-Id.
 	Cluster func() (id, continues [16]byte, generation hawser.Generation)
+	// TestClock reads the node's test clock, for the response header Test-Clock. It is nil if the
+	// node has no test clock.
+	TestClock func() time.Time
 	// Advice maps the name of a node condition to advice for operators. It is optional.
 	Advice map[string]Advice
 	// Traces, if not nil, receives the spans of requests that have a traceparent header.
@@ -208,6 +212,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, r, err)
 		return
 	}
+	s.reportTestClock(w.Header())
 	if s.cfg.Traces != nil {
 		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // the new context is derived from the request's context
 	}

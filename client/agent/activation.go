@@ -41,8 +41,9 @@ var keptLabels = []string{
 type activation struct {
 	client.DueClaim
 
-	// granted is the local time at which the claim arrived.
-	granted time.Time
+	// clusterTime is the latest reading of the cluster's time, and readAt is the local time at which
+	// that reading arrived.
+	clusterTime, readAt time.Time
 	// labels holds those labels of the newest version that every save must keep (keptLabels).
 	// isUnfinished is true if that version was saved in the middle of a step (labelUnfinished).
 	labels       map[string]string
@@ -71,7 +72,7 @@ type activation struct {
 }
 
 func newActivation(due client.DueClaim) *activation {
-	a := &activation{DueClaim: due, granted: time.Now()}
+	a := &activation{DueClaim: due, clusterTime: due.Time, readAt: time.Now()}
 	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
@@ -87,7 +88,18 @@ func newActivation(due client.DueClaim) *activation {
 }
 
 // now estimates the cluster time.
-func (a *activation) now() time.Time { return a.Time.Add(time.Since(a.granted)) }
+func (a *activation) now() time.Time { return a.clusterTime.Add(time.Since(a.readAt)) }
+
+// followTestClock reads the cluster's time again if a test may have advanced it. If the node does
+// not respond, the previous reading stays.
+func (a *activation) followTestClock(ctx context.Context, c *client.Client) {
+	if !a.HasTestClock {
+		return
+	}
+	if status, err := c.Cluster().Status(ctx); err == nil && status.MachineTime.After(a.now()) {
+		a.clusterTime, a.readAt = status.MachineTime, time.Now()
+	}
+}
 
 // wakeMillis returns the saved wake time, and reports whether the agent has one.
 func (a *activation) wakeMillis() (float64, bool) {

@@ -172,10 +172,12 @@ func (t *Turn[S]) SleepUntil(wake time.Time) {
 }
 
 // SleepFor is like [Turn.SleepUntil] for the time d from now, on the cluster's clock. If d is zero or
-// negative, the agent is due again at once.
+// negative, the agent is due again at once. If the node has a test clock, SleepFor reads that clock
+// with a request.
 func (t *Turn[S]) SleepFor(d time.Duration) {
 	now := time.Now()
 	if a := t.ownership.served; a != nil {
+		a.followTestClock(t.ownership.ctx, t.ownership.client)
 		now = a.now()
 	}
 	t.SleepUntil(now.Add(d))

@@ -182,7 +182,7 @@ func (b *Backend) sendDue(stream dueStream, grants dispatch.Grants, waited time.
 		return err
 	}
 	newMessage := func() *hawserv1.ClaimDueResponse {
-		return &hawserv1.ClaimDueResponse{Header: b.headerOf(view), Waited: durationpb.New(waited), Time: timestamppb.New(grants.Time)}
+		return &hawserv1.ClaimDueResponse{Header: b.headerOf(view), Waited: durationpb.New(waited), Time: timestamppb.New(grants.Time), HasTestClock: b.HasTestClock}
 	}
 	messages, size, left := []*hawserv1.ClaimDueResponse{newMessage()}, 0, maxDueBytes
 	for _, c := range grants.Claims {

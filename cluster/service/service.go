@@ -78,8 +78,9 @@ type Backend struct {
 	// Compact immediately frees the space of deleted data in the node's store, and returns the
 	// resulting disk usage.
 	Compact func(context.Context) (Disk, error)
-	// AdvanceClock moves the node's test clock forward. It fails if the node has no test clock.
+	// AdvanceClock moves the node's test clock forward. It fails unless HasTestClock is set.
 	AdvanceClock func(ctx context.Context, by time.Duration) error
+	HasTestClock bool
 	// Trend returns the node's own data points for the last day.
 	Trend func() []*hawserv1.TrendPoint
 	// Access authorizes calls.

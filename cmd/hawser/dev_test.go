@@ -76,6 +76,34 @@ func TestDev_OtherNumberOfNodes(t *testing.T) {
 	}
 }
 
+// Claim: dev rejects --test-clock with several nodes or a data directory, and creates nothing.
+func TestDev_TestClockNeedsOneTemporaryNode(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "kept")
+	for _, args := range [][]string{{"--nodes", "3"}, {"--data-dir", dir}} {
+		got := command(t, nil, append([]string{"dev", "--test-clock"}, args...)...)
+		if got.code != cmdutil.ExitUsage || !strings.Contains(got.stderr, "one temporary node") {
+			t.Errorf("%v: %+v", args, got)
+		}
+	}
+	if _, err := os.Stat(dir); err == nil {
+		t.Errorf("%s was created", dir)
+	}
+}
+
+// Claim: neither the environment nor a configuration file can give a server a test clock.
+func TestServer_TestClockIsNoSetting(t *testing.T) {
+	args := []string{"server", "--check", "--name", "n1", "--data-dir", t.TempDir(), "--bootstrap-expect", "3"} // a test clock would reject three nodes
+	if got := command(t, map[string]string{"HAWSER_TEST_CLOCK": "true"}, args...); strings.Contains(got.stderr, "test clock") {
+		t.Errorf("%+v", got)
+	}
+	if got := command(t, nil, append(args, "--test-clock")...); !strings.Contains(got.stderr, "test clock") {
+		t.Errorf("%+v", got)
+	}
+	if got := command(t, nil, append(args, "--config", configFile(t, "test-clock: true\n"))...); !strings.Contains(got.stderr, "test-clock is not a setting") {
+		t.Errorf("%+v", got)
+	}
+}
+
 // bases counts the calls of freeBase, so that each call tries different ports.
 var bases atomic.Int64
 

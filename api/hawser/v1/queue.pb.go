@@ -278,7 +278,9 @@ type ClaimDueResponse struct {
 	// the caller sent the request.
 	Waited *durationpb.Duration `protobuf:"bytes,3,opt,name=waited,proto3" json:"waited,omitempty"`
 	// The cluster time at which the claims were granted.
-	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	Time *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// Set if the node has a test clock, so that the cluster's time can jump while the claims are held.
+	HasTestClock  bool `protobuf:"varint,5,opt,name=has_test_clock,json=hasTestClock,proto3" json:"has_test_clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +341,13 @@ func (x *ClaimDueResponse) GetTime() *timestamppb.Timestamp {
 		return x.Time
 	}
 	return nil
+}
+
+func (x *ClaimDueResponse) GetHasTestClock() bool {
+	if x != nil {
+		return x.HasTestClock
+	}
+	return false
 }
 
 // DueClaim is a claim on an agent that was due.
@@ -934,12 +943,13 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\rR\x03max\x12\x1a\n" +
 	"\bpriority\x18\x03 \x01(\x11R\bpriority\x12\x18\n" +
-	"\arunning\x18\x04 \x01(\rR\arunning\"\xcd\x01\n" +
+	"\arunning\x18\x04 \x01(\rR\arunning\"\xf3\x01\n" +
 	"\x10ClaimDueResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12+\n" +
 	"\x06claims\x18\x02 \x03(\v2\x13.hawser.v1.DueClaimR\x06claims\x121\n" +
 	"\x06waited\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12.\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xa1\x03\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12$\n" +
+	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xa1\x03\n" +
 	"\bDueClaim\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12,\n" +
