@@ -33,7 +33,7 @@ def execute(db, monkeypatch):
         workflow = durable.workflow(function, name="order")
         workflow.start("r")
         with db.agent("runs/r").claim(ttl=60) as own, contextlib.suppress(Stopped):
-            workflow._continue(own, lambda execution: setattr(execution, "clock", Clock(skips=skip_time)))
+            workflow._continue(own, lambda execution: setattr(execution, "clock", Clock(db._clock, skips=skip_time)))
         return durable.status("r")
 
     return execute

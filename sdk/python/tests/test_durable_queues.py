@@ -12,8 +12,6 @@ import itertools
 import pathlib
 import re
 import threading
-import time
-import types
 
 import pytest
 from outside import working
@@ -24,7 +22,7 @@ from hawserdb import Hawser, HawserError, Invalid, _queue, durable
 from hawserdb._http import Transport
 from hawserdb._queue import Claimer
 from hawserdb.calls import in_thread
-from hawserdb.durable import execution, mailbox, worker
+from hawserdb.durable import execution
 from hawserdb.durable.capacity import Capacity, Job
 
 SECOND = datetime.timedelta(seconds=1)
@@ -92,28 +90,6 @@ def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
     assert "order" in {topic.topic for topic in capacity.offer()[1]}
     assert capacity.add(Job("runs/a", first))
     assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order"}
-
-
-@pytest.fixture
-def postponed(monkeypatch):
-    """The agents that workers have postponed."""
-    names = []
-    monkeypatch.setattr(worker, "postpone", lambda own, seconds: (_queue.postpone(own, seconds), names.append(own.name)))
-    return names
-
-
-def test_a_worker_whose_clock_is_behind_does_not_spin_on_a_listening_run(db, monkeypatch, postponed):
-    behind = types.SimpleNamespace(time=lambda: time.time() - 3600)
-    for module in (execution, mailbox, worker):
-        monkeypatch.setattr(module, "time", behind)
-    chat = durable.workflow(lambda run: run.receive(timeout=1800))
-    assert advance(db, chat, "a").state == "sleeping"
-    version = db.agent("runs/a").show().version.number
-    with working(db, chat):
-        until(lambda: postponed or db.agent("runs/a").show().version.number > version)
-        assert db.agent("runs/a").show().version.number == version
-        durable.send("a", "hello")
-        assert durable.result("a", timeout=120) == "hello"
 
 
 def test_a_message_does_not_wake_a_cancelled_run_that_waits_for_its_former_owner(db):

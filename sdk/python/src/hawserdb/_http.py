@@ -23,6 +23,7 @@ from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
 from . import _pin
+from ._clock import TEST_CLOCK, ClusterClock, now
 from ._credentials import Credentials
 from ._endpoint import DEFAULT_URL as DEFAULT_URL
 from ._endpoint import Endpoint, receive, shut_down
@@ -121,6 +122,7 @@ class Transport:
         self._credentials = credentials
         self._preferred = 0  # index of the endpoint that answered last
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
+        self.clock = ClusterClock(self)
         weakref.finalize(self, _retire, self._endpoints)
 
     def close(self) -> None:
@@ -210,7 +212,7 @@ class Transport:
             if is_transfer:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
-            exchange = _Exchange(self._endpoints[index], limit, stream, latest, interrupt)
+            exchange, sent_at = _Exchange(self._endpoints[index], limit, stream, latest, interrupt), now()
             error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
             self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
@@ -218,6 +220,7 @@ class Transport:
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
+                self.clock.observe_header(error.headers.get(TEST_CLOCK), sent_at)
                 return error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 raise error
@@ -265,8 +268,8 @@ class Transport:
 
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
         """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
-        now, best, count = time.monotonic(), self._preferred, len(self._endpoints)
-        delays = {index % count: max(not_before.get(index % count, now) - now, 0) for index in range(best, best + count)}
+        moment, best, count = time.monotonic(), self._preferred, len(self._endpoints)
+        delays = {index % count: max(not_before.get(index % count, moment) - moment, 0) for index in range(best, best + count)}
         return min(delays.items(), key=lambda item: item[1])
 
     def _diagnose(self, cause: BaseException | None) -> str:

@@ -1,16 +1,15 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Code that a process shares with its renewer: the clock, the renewal request and the layout of shared memory."""
+"""Code that a process shares with its renewer: the renewal request and the layout of shared memory."""
 
 from __future__ import annotations
 
 import json
-import sys
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ._clock import now as now
 from ._http import Transport
 from .errors import HawserError
 
@@ -19,16 +18,6 @@ RENEW_FRACTION = 1 / 6  # the fraction of the TTL after which a lease is renewed
 MAX_RENEWALS = 4096  # leases per request
 MAX_REPORTS = 1024  # reports per request
 UNHEALTHY_AFTER = 3  # consecutive reports with a problem after which the leader considers an instance unhealthy
-
-if sys.platform == "linux":
-    CLOCK = time.CLOCK_BOOTTIME
-elif sys.platform != "win32":
-    CLOCK = time.CLOCK_MONOTONIC
-
-
-def now() -> float:
-    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
-    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
 
 
 def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:

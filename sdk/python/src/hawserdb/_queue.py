@@ -52,7 +52,7 @@ class Topic:
 class Grant:
     """A due agent that this process has claimed. The claim is renewed until :meth:`release`."""
 
-    def __init__(self, db: Hawser, found: Mapping[str, Any], ttl: float, since: float, time: float) -> None:
+    def __init__(self, db: Hawser, found: Mapping[str, Any], ttl: float, since: float) -> None:
         hold = Hold(db, "claims", found["agent"], ttl, {"priority": 0})
         hold._adopt(found, since)
         self.own = Owned(db, hold)
@@ -64,8 +64,6 @@ class Grant:
         """The number of postponements and expired claims since the agent's last save."""
         self.since = since
         """A time on the local clock after which the cluster granted the claim."""
-        self.time = time
-        """The cluster's time of the grant, in seconds since 1970."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
         self.may_have_messages = bool(self.messages or found.get("more_messages"))
         """Whether the inbox may have messages. A large response omits those of its last agents."""
@@ -144,10 +142,11 @@ class Claimer:
             if interrupt.fired.is_set():
                 self._interrupt = Interrupt(now)
         self._logged = ""
+        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
+        self._db._clock.observe(answer.get("time_ms"), since)
         if not self.accepted.done():
             self.accepted.set_result(None)
-        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
-        return [Grant(self._db, found, self._ttl, since, answer["time_ms"] / 1000) for found in answer.get("claims") or ()]
+        return [Grant(self._db, found, self._ttl, since) for found in answer.get("claims") or ()]
 
     def interrupt(self) -> None:
         """Make the current call of :meth:`claim` return soon. If there is none, the next call returns at once."""

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import datetime
 import math
-import time
 import unicodedata
+from collections.abc import Callable
 
 from .errors import Invalid
 
@@ -34,7 +34,7 @@ def checked_prefix(prefix: str) -> str:
     return unicodedata.normalize("NFC", prefix.rstrip("/"))
 
 
-def wake_labels(agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta]) -> dict[str, str]:
+def wake_labels(agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta], clock: Callable[[], float]) -> dict[str, str]:
     """Return the labels for the option ``wake`` of a save."""
     if not (isinstance(wake, tuple) and len(wake) == 2 and isinstance(wake[1], (datetime.datetime, datetime.timedelta))):
         raise Invalid(f"wake must be a pair of a prefix and a datetime or timedelta, not {wake!r}")
@@ -44,4 +44,4 @@ def wake_labels(agent: str, wake: tuple[str, datetime.datetime | datetime.timede
     if isinstance(when, datetime.datetime):
         return {QUEUE: prefix, WAKE: str(millis(when.timestamp()))}
     seconds = when.total_seconds()
-    return {QUEUE: prefix, WAKE: str(millis(time.time() + seconds) if seconds > 0 else 0)}
+    return {QUEUE: prefix, WAKE: str(millis(clock() + seconds) if seconds > 0 else 0)}

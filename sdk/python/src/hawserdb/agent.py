@@ -151,7 +151,7 @@ class Agent:
         """
         data, content_type = self._cache.encode(state)
         if wake is not None:
-            labels = {**(labels or {}), **wake_labels(self.name, wake)}
+            labels = {**(labels or {}), **wake_labels(self.name, wake, self._db._clock.read)}
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
 

@@ -102,6 +102,7 @@ class Hawser:
             self._transport = Transport(
                 parse_addresses(url), timeout=timeout, credentials=credentials, cluster=parse_cluster(cluster)
             )
+        self._clock = self._transport.clock
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""

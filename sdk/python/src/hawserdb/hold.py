@@ -237,6 +237,7 @@ class Hold:
                 self._open()
             self._share(DUE, min(self._due, now() + QUEUE_TIMEOUT))
             query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * remaining)}
+            sent_at = now()
             try:
                 answer = await self._db._request("POST", self._path, query=query, wait=remaining)
             except OwnershipLost:  # the process was paused while it waited
@@ -244,6 +245,7 @@ class Hold:
                 self.lease = ""
                 continue
             grant = answer.json()
+            self._db._clock.observe(grant.get("time_ms"), sent_at)  # nodes before 0.4.0 do not report the time here
             self._share(DUE, self._due)
             if grant["granted"] and self.left > 0 and not self._released:  # otherwise another process may be the owner by now
                 self._grant, self.fence, self._seen = grant, grant["fence"], answer.headers.get("Hawser-Seen")

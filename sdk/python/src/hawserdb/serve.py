@@ -139,7 +139,7 @@ class DueRunner(Runner[S]):
         health = HealthMonitor(own, failover=False, limit=limit)  # an agent has no standby, so only the limit ends a hang
         options: dict[str, Any] = {"check": check, "health": health}
         super().__init__(own._db, own.name, step, start, own.hold.ttl, False, limit, lambda _: False, schema, migrations, **options)
-        self._grant, self._began, self._hold = grant, now(), own.hold
+        self._grant, self._clock, self._hold = grant, own._db._clock, own.hold
         labels = grant.version.labels
         self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
         self._wake = _number(labels.get(UNFINISHED, labels.get(WAKE)))
@@ -175,17 +175,13 @@ class DueRunner(Runner[S]):
                     return self._defer_message(first)
         return None
 
-    def _clock(self) -> float:
-        """Return the cluster's time, in seconds since 1970."""
-        return self._grant.time + now() - self._began
-
     async def _take_turn(self, woke: bool, cause: int) -> bool:
         """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step, or 0."""
         own = self._own
         turn: ServeTurn[S] = ServeTurn(
             own, self._state_for_step(own), functools.partial(self._save_unfinished, self.retries + 1), self._limit
         )
-        turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock
+        turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         try:
             with self._health.pulse.stepping(is_retry=False):
                 done = await self._run_step(turn)

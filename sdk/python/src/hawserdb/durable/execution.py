@@ -11,12 +11,12 @@ import contextvars
 import math
 import sys
 import threading
-import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, NoReturn, TypeVar
 
+from .._clock import ClusterClock
 from .._stream_writer import Output
 from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
@@ -27,7 +27,7 @@ from .futures import fire
 from .handle import handle_as_none
 from .journal import FAILED, Journal, values_of
 from .mailbox import MESSAGES, Mailbox, Wait
-from .policy import MAX_CAUSES, is_final
+from .policy import MAX_CAUSES, Deadline, is_final
 from .replay import Replay
 from .stopped import Stopped
 from .timers import Timers
@@ -41,15 +41,19 @@ CLEANUP = "(cancel)"  # the scope of the cleanup steps
 
 
 class Clock:
-    """Seconds since 1970. For tests it skips the time for which a run only waits."""
+    """The cluster's time in seconds since 1970. For tests it skips the time for which a run only waits."""
 
-    def __init__(self, *, skips: bool = False) -> None:
-        self.skips, self._skipped = skips, 0.0
+    def __init__(self, cluster: ClusterClock, *, skips: bool = False) -> None:
+        self.cluster, self.skips, self._skipped = cluster, skips, 0.0
         self.tick = TICK / 10 if skips else TICK
 
     def __call__(self) -> float:
         """Return the time."""
-        return time.time() + self._skipped
+        return self.cluster() + self._skipped
+
+    def read(self) -> float:
+        """Return the time from which a new deadline counts. The call makes a request if the node has a test clock."""
+        return self.cluster.read() + self._skipped
 
     def skip_to(self, moment: float) -> None:
         """Advance the clock to a time, unless that time has passed."""
@@ -115,7 +119,7 @@ class Execution:
         self.mailbox = Mailbox(journal)
         self.awaited: dict[str, int] = {}  # the sources that continue the suspended run, each with its count
         self.run_child: Callable[[Any, str], None] | None = None  # executes a child in this process, if there is no worker
-        self.clock = Clock()
+        self.clock = Clock(journal.clock)
         self.is_blocking_others: Callable[[], bool] = lambda: False  # whether other runs need this run's thread
         self.is_abandoned = False  # the run was given up while the workflow or a step was running
         self.is_to_replay = False  # the next attempt of a step needs a new execution
@@ -243,6 +247,7 @@ class Execution:
                         since = now()
                     elif now() - since >= self.clock.tick / 2:
                         self._suspend(min(self._pauses.values()))
+                self.clock.cluster.poll()
                 yield min(left, self.clock.tick)
             self.check()
         finally:
@@ -276,16 +281,17 @@ class Execution:
         choices: Sequence[Any] = (),
         error: Exception | None = None,
         *,
-        due: float = math.inf,
+        deadline: Deadline | None = None,
         default: Any = None,
     ) -> Any:
-        """Return the answer to a question, or stop until there is one. From the first ``due`` on, the answer is ``default``."""
+        """Return the answer to a question, or stop until there is one. After the first ``deadline``, it is ``default``."""
         question = printable(question)
         offered = [self.values.pack("answer", choice, "a choice") for choice in choices]
         fallback = self.values.pack("answer", default, "the default")
         found = self.journal.ask(question, [choice["answer"] for choice in offered])
-        if "answer" not in found and due < math.inf:
-            due = found.get("until", due)
+        due = math.inf
+        if "answer" not in found and deadline:
+            due = found["until"] if "until" in found else deadline(self.clock.read())
             is_late = self.clock.skips or self.clock() >= due
             found = self.journal.note(question, fallback if is_late else {**found, "until": due})
             if self.clock.skips:

@@ -10,7 +10,6 @@ import datetime
 import json
 import logging
 import math
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -204,7 +203,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
         reason=reason_of(failures[0]) if failures else found.get("cancelled", ""),
         questions=questions,
-        steps={key: _describe(record) for key, record in steps.items() if _is_in_progress(record)},
+        steps={key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)},
     )
 
 
@@ -221,7 +220,7 @@ def _is_in_progress(record: Mapping[str, Any]) -> bool:
     )
 
 
-def _describe(record: Mapping[str, Any]) -> str:
+def _describe(record: Mapping[str, Any], moment: float) -> str:
     """Return the state of a step without an outcome."""
     if "began" in record:
         return f"has begun attempt {record.get('failures', 0) + 1}"
@@ -229,7 +228,7 @@ def _describe(record: Mapping[str, Any]) -> str:
         return f"waits for run {record['child']!r}"
     if "receives" in record:
         return "waits for a message"
-    waits = f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC" if record.get("next", 0) > time.time() else "is due"
+    waits = f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC" if record.get("next", 0) > moment else "is due"
     return f"{waits}; attempt {record['failures']} has failed: {record['last']}" if "last" in record else waits
 
 

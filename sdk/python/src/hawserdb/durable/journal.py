@@ -172,7 +172,7 @@ class Journal:
     """
 
     def __init__(self, own: Owned, load: Callable[[], Any] | None = None) -> None:
-        self.claim = Claim(own)
+        self.claim, self.clock = Claim(own), own._db._clock
         found = (load or own.load)()
         check_is_run(own.name, found)
         self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) == FORMAT)

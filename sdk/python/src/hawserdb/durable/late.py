@@ -39,7 +39,7 @@ def postpone_cleanup(lost: Claim, seconds: float) -> bool:
     """Set when the cleanup of a cancelled run may begin. Report whether the run was waiting for that."""
 
     def change(journal: Journal) -> None:
-        journal.about["cleanup_at"] = time.time() + seconds
+        journal.about["cleanup_at"] = journal.clock() + seconds
 
     return bool(_amend(lost, lambda state: "cancelled" in state and "cleanup" in state and "cleaning" not in state, change))
 

@@ -19,10 +19,9 @@ import contextlib
 import json
 import math
 import threading
-import time
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Future
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._http import Interrupt
 from ..errors import HawserError, NotFound
@@ -45,6 +44,10 @@ from .journal import (
     is_failure,
     values_of,
 )
+from .policy import Deadline
+
+if TYPE_CHECKING:
+    from .execution import Clock
 
 MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
 FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
@@ -93,14 +96,17 @@ class Wait:
 class Receive(Wait):
     """Waits for the next message of the program."""
 
-    def __init__(self, mailbox: Mailbox, due: float, default: Mapping[str, Any], clock: Callable[[], float]) -> None:
+    def __init__(self, mailbox: Mailbox, deadline: Deadline | None, default: Mapping[str, Any], clock: Clock) -> None:
         super().__init__(mailbox, MESSAGES)
-        self.due, self._default, self._clock = due, default, clock
+        self._deadline, self._default, self._clock = deadline, default, clock
         self._is_late = False
 
     def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
         """Return the fields of the record. A replay keeps the first deadline."""
-        self.due = record.get("next", self.due)
+        if "next" in record:
+            self.due = record["next"]
+        elif self._deadline:
+            self.due = self._deadline(self._clock.read())
         return {"receives": True, **({"next": self.due} if self.due < math.inf else {})}
 
     def poll(self) -> None:
@@ -158,8 +164,8 @@ class Mailbox:
         """Record a child that is about to start."""
         with self._journal.changing:
             self._about.setdefault("children", {}).setdefault(child, 0)
-            self._about["called_at"] = time.time()
-            self._about.setdefault("polled_at", time.time())
+            self._about["called_at"] = self._journal.clock()
+            self._about.setdefault("polled_at", self._journal.clock())
 
     def remove_child(self, child: str) -> None:
         """Forget a child that has ended, and that has no active children."""
@@ -254,12 +260,12 @@ class Mailbox:
         return polled + min(max(age / 4, MIN_POLL), MAX_POLL)
 
     def _poll_children(self, sources: Collection[str]) -> None:
-        if time.time() + SKEW >= self._next_poll(sources):
+        if self._journal.clock() + SKEW >= self._next_poll(sources):
             for child in sources:
                 if child != MESSAGES and self.has_stopped(child):
                     self._note_end(child)
             with self._journal.changing:
-                self._about["polled_at"] = time.time()
+                self._about["polled_at"] = self._journal.clock()
 
     def has_stopped(self, child: str) -> bool:
         """Report whether a child is done, cancelled, deleted or failed."""

@@ -13,7 +13,6 @@ import inspect
 import itertools
 import math
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -85,7 +84,7 @@ def resume(
                 raise
             log.warning("run %r failed outside its steps, retrying: %s", execution.id, describe(error))
             pause = 0 if execution.clock.skips else BODY.pause_after(failures, error)
-        concurrent.futures.wait([journal.claim.over, execution.draining], pause, concurrent.futures.FIRST_COMPLETED)
+        _sleep(execution, pause)
         if execution.draining.done():
             break
     with contextlib.suppress(OwnershipLost):
@@ -99,6 +98,15 @@ def resume(
         elif execution.wake < math.inf and not execution.awaited:
             log.info("run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock())
     raise execution.error or Stopped
+
+
+def _sleep(execution: Execution, seconds: float) -> None:
+    """Wait for some seconds of the cluster's time, or until the claim ends or the process shuts down."""
+    clock, ends = execution.clock, [execution.journal.claim.over, execution.draining]
+    due = clock.read() + seconds
+    while (left := due - clock()) > 0 and not any(end.done() for end in ends):
+        clock.cluster.poll()
+        concurrent.futures.wait(ends, min(left, clock.tick), concurrent.futures.FIRST_COMPLETED)
 
 
 def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
@@ -128,7 +136,7 @@ def _await_former_owner(journal: Journal) -> None:
     if "cleaning" in journal.about:
         return
     is_running = any("began" in record for record in journal.steps().values())
-    if is_running and (due := journal.about.setdefault("cleanup_at", time.time() + CLEANUP_WAIT)) > time.time():
+    if is_running and (due := journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT)) > journal.clock():
         journal.save(SLEEPING, due)
         raise Stopped
     journal.about["cleaning"] = True

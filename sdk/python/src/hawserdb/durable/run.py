@@ -28,7 +28,7 @@ from .futures import wait_for_future
 from .journal import FORMAT
 from .keys import MAX_DURATION, SleepId, short_digest
 from .mailbox import Receive, Wait
-from .policy import PAUSE, Policy
+from .policy import PAUSE, Deadline, Policy
 from .steps import Step, StepCall, flatten
 from .stopped import Stopped, Unwound
 
@@ -170,7 +170,7 @@ class Run:
 
     def _sleep(self, until: When, key: str) -> StepCall:
         """Return the step of a sleep. The caller is a public method, which the workflow has called."""
-        policy = Policy(due=self._time_of(until))
+        policy = Policy(due=_deadline_of(until))
         if not key and self._execution.journal.format == FORMAT:
             caller = sys._getframe(2)
             line = linecache.getline(caller.f_code.co_filename, caller.f_lineno).strip()
@@ -180,10 +180,6 @@ class Run:
         with self._execution.lock:  # earlier formats identify a sleep by its position
             replay.sleeps += not key
             return StepCall(f"(sleep {key or replay.sleeps})", lambda: None, (), policy)
-
-    def _time_of(self, when: When) -> float:
-        """Return a time, or the end of a duration, in seconds since 1970."""
-        return _seconds_of(when) + (0 if isinstance(when, datetime.datetime) else self._execution.clock())
 
     def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
         """Ask a person, and return the answer. While the run waits, it needs no process.
@@ -217,14 +213,14 @@ class Run:
         return printable(f"{question} #{count}" if count > 1 else question)
 
     def _ask(self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None) -> Any:
-        due = math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
+        deadline = None if timeout is None or timeout == math.inf else _deadline_of(timeout)
         replay, _ = self._execution.scope()
         replay.reach(name := "? " + short_digest(question), is_handler=bool(self._execution.handled()))
         if previous.get() is not None:
             previous.set(name)
         if self._is_end_of_replay(question):
             raise Unwound
-        return self._execution.ask(question, choices, due=due, default=default)
+        return self._execution.ask(question, choices, deadline=deadline, default=default)
 
     def _is_end_of_replay(self, question: str) -> bool:
         execution = self._execution
@@ -251,9 +247,9 @@ class Run:
 
     def _receive(self, timeout: When | None, default: Any) -> StepCall:
         execution = self._execution
-        due = math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
+        deadline = None if timeout is None or timeout == math.inf else _deadline_of(timeout)
         fallback = execution.values.pack("result", default, "the default")
-        return _waiting("(receive)", (), Receive(execution.mailbox, due, fallback, execution.clock))
+        return _waiting("(receive)", (), Receive(execution.mailbox, deadline, fallback, execution.clock))
 
     def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
@@ -397,6 +393,12 @@ def _seconds_of(when: When) -> float:
     if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_DURATION):
         raise Invalid(f"the time to wait must be a number of seconds (at most 30 years), a timedelta or a datetime, not {when!r}")
     return float(seconds)
+
+
+def _deadline_of(when: When) -> Deadline:
+    """Return the deadline for a time or a duration."""
+    seconds = _seconds_of(when)
+    return lambda begin: seconds + (0 if isinstance(when, datetime.datetime) else begin)
 
 
 def _complete(coroutine: Coroutine[Any, Any, T]) -> T:

@@ -12,7 +12,6 @@ from __future__ import annotations
 import contextlib
 import datetime
 import functools
-import time
 from collections.abc import Callable, Mapping
 
 from .._queue import LISTEN, TOPIC, Grant
@@ -36,18 +35,16 @@ class SeriesTimer:
         self.name = TIMERS + series.name
         self._check_at = EPOCH
 
-    def fire(self, grant: Grant) -> float:
-        """Start the runs that are due, and set the timer. Return the seconds to postpone it, if the cluster's clock is ahead."""
-        due = self._advance()
-        self._set(grant.own, due)
-        return max(due.timestamp() - time.time(), 0) if due.timestamp() <= grant.time else 0
+    def fire(self, grant: Grant) -> None:
+        """Start the runs that are due, and set the timer."""
+        self._set(grant.own, self._advance())
 
     def check(self) -> None:
         """Start the due runs and set the timer, if the cluster has not had that done since the last period began.
 
         The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
         """
-        moment = datetime.datetime.now(UTC)
+        moment = self._now()
         if moment < self._check_at:
             return
         agent, coming, labels = self._hawser.agent(self.name), self.series.period_after(moment), dict[str, str]()
@@ -64,9 +61,12 @@ class SeriesTimer:
     def _advance(self) -> datetime.datetime:
         """Start the runs that are due, and return when the next one is."""
         start, due = functools.partial(self._workflow.start, hawser=self._hawser), EPOCH
-        while not self._is_stopped() and due <= (moment := datetime.datetime.now(UTC)):
+        while not self._is_stopped() and due <= (moment := self._now()):
             due = self.series.advance(self._hawser, start, moment)
         return due
+
+    def _now(self) -> datetime.datetime:
+        return datetime.datetime.fromtimestamp(self._hawser._clock.read(), UTC)
 
     def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
         return {QUEUE: PREFIX[:-1], TOPIC: self._workflow._tagged_name, LISTEN: "false", WAKE: str(millis(due.timestamp()))}

@@ -327,13 +327,15 @@ class Step:
         if self._call.wait:
             return await self._await_source(self._call.wait)
         execution, policy = self._execution, self.policy
+        if policy.due is not None and "next" not in (self._record or {}):
+            await self._read_clock()
         record = self._record or {}
         failures = 0 if has_outcome(record) else record.get("failures", 0)
         due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
         if policy.due is None and "next" not in record:
             stream.reset_earlier_attempt(self._journal, self.key, record)
         if policy.due is not None and "next" not in record and "began" not in record:
-            due = policy.due
+            due = policy.due(execution.clock())
             await self._save({**self._base, "next": due})
         while True:
             if due is not None:
@@ -352,6 +354,8 @@ class Step:
             is_last = error is None or bool(execution.culprits(error)) or not policy.repeats(error, failures)
             if error is not None:
                 await self._stop_if_interrupted(error, is_last=is_last)
+            if not is_last:
+                await self._read_clock()
             if error is None or is_last or self._is_cancelled:
                 self._error = error
                 return await self._finish(began, self._ended(value, error, began))
@@ -363,6 +367,11 @@ class Step:
             if policy.replays:
                 execution.is_to_replay = True
                 execution.stop()
+
+    async def _read_clock(self) -> None:
+        """Make the run's clock include every jump of a test clock, before a deadline counts from it."""
+        if self._execution.clock.cluster.is_test:
+            await self._block(self._execution.clock.read)
 
     def _runs_alone(self) -> bool:
         """Report whether no step runs beside this one. In a replay, such a step may be about to restore its recorded outcome."""

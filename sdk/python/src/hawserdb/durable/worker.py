@@ -9,7 +9,6 @@ import concurrent.futures
 import functools
 import math
 import threading
-import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
@@ -66,7 +65,8 @@ class Worker:
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
         self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt)
         self._batcher = SaveBatcher(hawser)
-        self._started_at = time.time()
+        self._clock, self._created_at = hawser._clock, now()
+        self._started_at = math.inf  # the cluster's time at which the worker started; known after the first claim call
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
         self._deadline = math.inf  # the end of the grace period
@@ -131,7 +131,7 @@ class Worker:
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
                     attempt(f"start the series {timer.series.name!r}", timer.check)
-                self._stopped.wait(PAUSE - (time.time() + PAUSE / 2) % PAUSE)  # timers fire first, at whole seconds
+                self._stopped.wait(PAUSE - (self._clock() + PAUSE / 2) % PAUSE)  # timers fire first, at whole seconds
         finally:
             presence.close()
 
@@ -145,6 +145,8 @@ class Worker:
                 log.warning("the worker cannot claim runs, retrying shortly: %s", error)
                 self._stopped.wait(PAUSE)
                 continue
+            if self._started_at == math.inf and self._claimer.accepted.done():
+                self._started_at = self._clock() - (now() - self._created_at)
             for grant in grants:
                 job = Job(grant.own.name, self._known_as(grant.topic)[0])
                 if self._capacity.add(job):
@@ -159,9 +161,9 @@ class Worker:
         """Handle a due agent, and release it."""
         run_counter.set(functools.partial(self._capacity.park, job))
         try:
-            is_timer = job.name.startswith(TIMERS) and STATUS not in grant.version.labels
-            delay = self._fire_timer(job, grant) if is_timer else self._continue(job, grant)
-            if delay:
+            if job.name.startswith(TIMERS) and STATUS not in grant.version.labels:
+                self._fire_timer(job, grant)
+            elif delay := self._continue(job, grant):
                 postpone(grant.own, delay)
         except (OwnershipLost, Stopped):
             pass
@@ -187,13 +189,13 @@ class Worker:
         elif grant.own.head == grant.version.number:
             postpone(grant.own, max(_backoff(grant), PAUSE))
 
-    def _fire_timer(self, job: Job, grant: Grant) -> float:
+    def _fire_timer(self, job: Job, grant: Grant) -> None:
         """Start the due runs of a series. Finish the timer of an unknown series; any worker that has the series sets it again."""
         for timer in self._timers:
             if timer.name == job.name:
-                return timer.fire(grant)
+                timer.fire(grant)
+                return
         grant.own.save({}, labels={FINISHED: "true"})
-        return 0
 
     def _continue(self, job: Job, grant: Grant) -> float:
         """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
@@ -207,11 +209,9 @@ class Worker:
             cancel_children(journal)
             journal.save()
             return 0
-        if (left := wake_of(labels) - time.time()) > SKEW and LISTEN not in labels and not _has_stopped_for_file(journal):
-            # The cluster offers each waiting run of 0.1.0 for that check, and its clock may be ahead.
+        if (left := wake_of(labels) - self._clock()) > SKEW and LISTEN not in labels and not _has_stopped_for_file(journal):
+            # The cluster offers each waiting run of 0.1.0 for that check.
             return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
-        if LISTEN in labels and left > SKEW and wake_of(labels) <= grant.time + SKEW and not grant.may_have_messages:
-            return PAUSE  # the cluster's clock is ahead; a longer postponement would delay messages
         found = self._known_as(grant.topic)
         same = [workflow for workflow in found if not journal.is_old or workflow._code == journal.about.get("code")]
         workflow = (same or found)[0]

@@ -20,6 +20,7 @@ from concurrent.futures import Future
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .. import _state
+from .._clock import POLL
 from .._names import program_of
 from .._queue import LISTEN
 from .._values import Values
@@ -163,7 +164,7 @@ class WorkflowFunction(Generic[P, R]):
         state: dict[str, Any] = {
             "format": FORMAT,
             "workflow": self._tagged_name,
-            "started_at": time.time(),
+            "started_at": agent._db._clock(),
             **({"parent": parent} if parent else {}),
         }
         state |= _pack_input(values_of(FORMAT), args, kwargs)
@@ -287,7 +288,7 @@ class WorkflowFunction(Generic[P, R]):
             raise TypeError(f"this call would block the event loop; use await {self.name}.run_async(...)")
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
-        return self._execute(agent_of(id, hawser), ttl, Clock(skips=skip_time))
+        return self._execute(agent_of(id, hawser), ttl, skip_time)
 
     @overload
     async def run_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
@@ -314,22 +315,22 @@ class WorkflowFunction(Generic[P, R]):
         client = client_of(sync_client(hawser))
         await self.start_async(id, *args, hawser=client, **kwargs)
         runner = runner_of(asyncio.get_running_loop())
-        return await await_thread(lambda stop: self._execute(agent_of(id, client), ttl, Clock(skips=skip_time), runner, stop))
+        return await await_thread(lambda stop: self._execute(agent_of(id, client), ttl, skip_time, runner, stop))
 
     def _execute(
-        self, agent: Agent, ttl: float, clock: Clock, runner: LoopRunner | None = None, stop: Future[None] | None = None
+        self, agent: Agent, ttl: float, skip_time: bool, runner: LoopRunner | None = None, stop: Future[None] | None = None
     ) -> Any:
         """Continue a run whenever it is due, until it ends, and execute its children on other threads.
 
         Raise Stopped when ``stop`` is done.
         """
-        executions = 0
+        executions, clock = 0, Clock(agent._db._clock, skips=skip_time)
         ended: Future[None] = Future()
         children: dict[str, Future[Any]] = {}
 
         def run_child(workflow: AnyWorkflow, child: str) -> None:
             if child not in children or children[child].done():
-                execute = functools.partial(workflow._execute, agent_of(child, agent._db), ttl, Clock(skips=clock.skips))
+                execute = functools.partial(workflow._execute, agent_of(child, agent._db), ttl, skip_time)
                 children[child] = contextvars.Context().run(in_thread, execute, runner, ended)
 
         def on_begin(execution: Execution) -> None:
@@ -340,7 +341,8 @@ class WorkflowFunction(Generic[P, R]):
 
         def remaining(version: Version, _: str) -> float:
             is_due = version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels  # it waits in this process
-            return 0 if is_due else wake_of(version.labels) - clock()
+            left = 0 if is_due else wake_of(version.labels) - clock()
+            return min(left, POLL) if clock.cluster.is_test else left  # each response reports the time of a test clock
 
         try:
             is_first = True
