@@ -12,7 +12,7 @@ import collections
 import os
 import signal
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from langgraph.checkpoint.memory import InMemorySaver
@@ -20,7 +20,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 from hawserdb import AgentInfo
 from hawserdb.langgraph import HawserSaver
 from model.graphs import readers
-from model.graphs.application import Application, config_of, human_text
+from model.graphs.application import Application, View, config_of, human_text
 from model.graphs.grammar import Part, walk
 from model.graphs.runs import Key, Run, compare, key_of
 from model.graphs.server import Server, outcome_of
@@ -32,7 +32,7 @@ SHORT_TTL, LONG_TTL = 1, 3  # seconds; the short TTL is for servers that may cra
 MAX_TAKEOVERS = 3  # at one checkpoint, as the manual states
 OVERLAP_NUMBER = 100  # is added to an event's number for the request that overlaps the event
 # These waits, in seconds, only make an order of events likely. Every order is correct.
-PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, 1.5
+PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
 REFERENCE_ERRORS = ("", "Outage", "GraphRecursionError", "InvalidUpdateError")  # an edit after parallel nodes is ambiguous
 ENDS_SERVER = ("kill", "pause", "drain")
 # Facts for the checks of a stream, each with the facts of an event that imply it.
@@ -214,9 +214,10 @@ class Player:
         stage, thread = self._stage, str(request["thread"])
         stage.note(f"event {request['number']}: { {key: request[key] for key in request if key not in ('number', 'faults')} }")
         stage.count(request["kind"])
+        before = self._reference.view(request)
         with stage.lock:
             self._request, self._expected, self._actual, self._floor = request, Run(), Run(), ""
-            self._facts = self._facts_of(request)
+            self._facts = self._facts_of(request, before)
         expected, actual = self._expected, self._actual
         expected.outcome = outcome_of(self._reference, request)
         if expected.outcome["error"] not in REFERENCE_ERRORS:
@@ -234,10 +235,12 @@ class Player:
         self._until("the run does not end", self._is_idle)
         stage.count("takeover", "takeover" in self._facts)
         actual.view = self._observer.view(request)
+        labels = agent.version.labels if (agent := self._agent()) and agent.version else {}
+        actual.has_failed_outside_nodes = labels.get("status") == "failed" and set(actual.view.failed) <= set(before.failed)
         outcome = self._requested.outcomes.get(request["number"])
         is_cut_short = outcome and "interrupted" in self._facts and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
         actual.outcome = None if is_cut_short else outcome
-        if self._is_declined():
+        if self._is_declined(labels):
             self._retired.add(thread)
             return
         if "overlap" in self._facts:
@@ -252,9 +255,9 @@ class Player:
             readers.check(self._saver, request["thread"], self._agents[thread], actual.view.messages, self._unchecked.pop(thread))
             stage.count("stream checked")
 
-    def _facts_of(self, request: Part) -> set[str]:
+    def _facts_of(self, request: Part, view: View) -> set[str]:
         """Return the facts that are known before a request starts."""
-        parts, view = list(walk(self._plan["graph"])), self._reference.view(request)
+        parts = list(walk(self._plan["graph"]))
         kinds, given = {part["kind"] for part in parts}, request.get("configurable", {}).values()
         facts = {
             request["kind"]: True,
@@ -274,14 +277,13 @@ class Player:
         }
         return {fact for fact, is_true in facts.items() if is_true}
 
-    def _is_declined(self) -> bool:
+    def _is_declined(self, labels: Mapping[str, str]) -> bool:
         """Report whether the thread is listed as no longer resumed. Raise a violation unless it has a reason for that."""
-        agent = self._agent()
-        if not agent or not agent.version or (crashes := agent.version.labels.get("hawser.crashed")) is None:
+        if (crashes := labels.get("hawser.crashed")) is None:
             return False
         is_exhausted = crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS  # claims have expired on a busy machine
         if not is_exhausted and "context" not in self._request:  # a saver need not store a context
-            raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with {agent.version.labels}", self._facts)
+            raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with the labels {labels}", self._facts)
         self._stage.count("takeovers exhausted" if is_exhausted else "takeover declined")
         return True
 
@@ -359,6 +361,7 @@ class Player:
             stage.node.restart()
         else:
             stage.node.pause()
+            time.sleep(NODE_PAUSE)  # the server's lease or claim expires
             self._release()
             time.sleep(NODE_PAUSE)
             stage.node.resume()

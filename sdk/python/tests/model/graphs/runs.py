@@ -28,6 +28,7 @@ class Run:
     calls: list[Part] = field(default_factory=list)
     outcome: Part | None = None
     view: View | None = None
+    has_failed_outside_nodes: bool = False  # the thread's status is "failed", and no node has a new error
     is_orphaned: bool = False  # the run's last server has ended, and no other server has continued the run
     _failed: set[tuple[int, Key]] = field(default_factory=set)
 
@@ -51,7 +52,8 @@ def compare(request: Part, expected: Run, actual: Run, facts: Collection[str]) -
     assert expected.outcome
     assert actual.view
     wanted, made = (collections.Counter(map(key_of, run.calls)) for run in (expected, actual))
-    extra, states = [key for key in made if key not in wanted], f"the thread is\n  {actual.view}\ninstead of\n  {expected.view}"
+    extra, missing = [key for key in made if key not in wanted], [key for key in wanted if key not in made]
+    states = f"the thread is\n  {actual.view}\ninstead of\n  {expected.view}"
 
     def violation(check: str, message: str) -> Violation:
         return Violation(Invariant.TRANSPARENCY, check, f"event {request['number']}: {message}", facts)
@@ -64,11 +66,13 @@ def compare(request: Part, expected: Run, actual: Run, facts: Collection[str]) -
         raise Violation(Invariant.PROGRESS, "abandoned", f"event {request['number']}: no server continues the run; {states}", facts)
     if expected.view.is_at_breakpoint and (steps[0] > steps[1] or (steps[0] == steps[1] and extra)):
         raise violation("breakpoint", f"the run has passed the breakpoint before {expected.view.next}; {states}")
+    if actual.has_failed_outside_nodes and (actual.view != expected.view or missing):
+        raise Violation(Invariant.PROGRESS, "failed", f"event {request['number']}: the run counts as failed; {states}", facts)
     if actual.view.is_at_breakpoint and (steps[0] < steps[1] or (steps[0] == steps[1] and not expected.view.is_at_breakpoint)):
         raise violation("breakpoint", f"the run has stopped before {actual.view.next}, where it has no breakpoint; {states}")
     if actual.view != expected.view:
         raise violation("state", states)
-    if extra or (missing := [key for key in wanted if key not in made]):
+    if extra or missing:
         raise violation("calls", f"the reference does not call {extra[0]}" if extra else f"no server calls {missing[0]}")
     if "takeover" not in facts and "interrupted" not in facts and made != wanted:
         raise violation("calls", f"the numbers of these calls differ from the reference: {[*(made - wanted), *(wanted - made)]}")
