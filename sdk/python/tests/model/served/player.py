@@ -205,7 +205,9 @@ class _Player:
             self.kill_all()
         self.advance(0)
         self.rewind(backup)
-        if not event.get("keep_sender"):
+        if event.get("keep_sender"):
+            list(self.sender.agents(PREFIX))  # reconnect; a send on the broken connection would retry until its timeout
+        else:
             self.sender.close()
             self.sender, self.sender_era = Hawser(self.stage.node.url, timeout=120), self.attempts.era
         self.stage.count("restores")
