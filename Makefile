@@ -75,10 +75,10 @@ else
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 endif
 
-race: ## run the tests of the concurrent packages under the race detector
-	@bash .ci/race $(RACE_SHARE)
+race: ## run the quick tests of every package under the race detector (RACE_SHARE=1/1 adds the medium tests)
+	@bash .ci/race $(MODULES)
 
-fuzz: ## run every fuzz target for FUZZ_TIME (30s)
+fuzz: ## run every fuzz target for FUZZ_TIME (30s), or with a number of inputs (FUZZ_TIME=2000x)
 	bash .ci/fuzz $(FUZZ_TIME)
 
 jepsen: ## check the guarantees under faults, for DURATION (2m)
@@ -160,9 +160,6 @@ medium: # run the quick and the medium tests
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
 	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 tests/test_install.py
-
-fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/4) of the packages, with a fixed number of inputs
-	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/4)
 
 jepsen-short: # run jepsen with the commit's seed
 	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed $(TEST_SEED)

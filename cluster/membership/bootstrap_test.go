@@ -299,7 +299,7 @@ func TestBootstrap_RandomFaults(t *testing.T) {
 		seed = testutil.Seed(t)
 	}
 	runs := *simRuns
-	if raceEnabled {
+	if testutil.Race {
 		runs /= 10
 	}
 	formed := 0
@@ -369,7 +369,7 @@ func TestBootstrap_RandomInterleavings(t *testing.T) {
 		seed = testutil.Seed(t)
 	}
 	runs := *simRuns
-	if raceEnabled {
+	if testutil.Race {
 		runs /= 10
 	}
 	formed := 0

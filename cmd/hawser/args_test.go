@@ -148,6 +148,7 @@ func isGlobal(f cli.Flag) bool {
 // Claim: every command reports an unknown flag, an extra argument, a missing argument and a missing
 // flag value as a usage error that names the mistake.
 func TestNormalizeArgs_UsageErrors(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Parallel()
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // documentedCommand matches an invocation of the program in a shell block.
@@ -26,6 +27,7 @@ var namesOnly = regexp.MustCompile(`^(helm |for \w+ in [^;]*; do$)`)
 // Claim: every command line in the shell blocks of the documents is valid: its commands and flags
 // exist, and no argument is missing.
 func TestDocuments_CommandLinesParse(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	var files []string
 	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "api/hawser/v1/*.md"} {
 		found, err := filepath.Glob(filepath.Join("../..", pattern))

@@ -12,11 +12,13 @@ import (
 
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: the help of every command matches testdata and fits in 80 columns. "help X" and "X --help"
 // print the same text to stdout, with exit code 0.
 func TestHelp_Golden(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Parallel()
 	var all strings.Builder
 	for _, path := range append([][]string{{}}, commandPaths(newApp(&cmdutil.Env{}).Commands, nil)...) {
@@ -53,6 +55,7 @@ func commandPaths(commands []*cli.Command, above []string) [][]string {
 
 // Claim: every leaf has at least one example, and each example is a valid command line.
 func TestHelp_ExamplesParse(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Parallel()
 	for _, leaf := range leaves(newApp(&cmdutil.Env{}).Commands) {
 		examples := examplesOf(leaf)

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
@@ -51,11 +54,22 @@ func TestMain(m *testing.M) {
 			_ = os.Unsetenv(name)
 		}
 	}
+	cli.HelpFlag = sharedFlag{cli.HelpFlag.(*cli.BoolFlag)}
 	code := m.Run()
 	if built != "" {
 		_ = os.RemoveAll(built)
 	}
 	os.Exit(code)
+}
+
+// sharedFlag is a flag that concurrent command lines can share. cli adds its global HelpFlag to every
+// command and writes to it while parsing, and the tests run many command lines in one process.
+type sharedFlag struct{ *cli.BoolFlag }
+
+// Apply registers a copy of the flag.
+func (f sharedFlag) Apply(set *flag.FlagSet) error {
+	own := *f.BoolFlag
+	return own.Apply(set)
 }
 
 // builtBinary returns the built program. It marks the test as medium.

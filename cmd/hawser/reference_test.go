@@ -18,12 +18,14 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/doctorcmd"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/reference/roles.md and docs/alerts.md")
 
 // Claim: docs/cli.md lists every error code and the help of every command.
 func TestReference_CommandLine(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Parallel()
 	var list, texts strings.Builder
 	global := ""

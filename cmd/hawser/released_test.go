@@ -13,12 +13,14 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // Claim: scripts that were written for a release still work. Method: record a line for each
 // command, flag name, environment variable and JSON key.
 func TestReleased_CommandLine(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Parallel()
 	compat.Keep(t, "cli.txt", append(listCommands(newApp(&cmdutil.Env{}).Commands), listKeys(t)...))
 }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -295,6 +296,9 @@ func TestPurge_StaleListing(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, err = purge(secrets, "b").All(t.Context(), &lagging{dir, []backupstore.File{f}, stale}, "")
 			})
+			// Empty the pools: a compressor that the bubble created has channels that only the bubble may use.
+			runtime.GC()
+			runtime.GC()
 			if got := contents(t, dir, secrets); !slices.Equal(got, []string{want}) || (err == nil) != (want == "c") {
 				t.Errorf("%d stale listings: %v; the files contain %q", stale, err, got)
 			}

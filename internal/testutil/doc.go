@@ -4,7 +4,7 @@
 // Package testutil provides test sizes, random seeds and cost limits.
 //
 // [Medium], [Long] and [Trial] mark the tests that "make test" skips. "make long" runs all of them
-// except the trials.
+// except the trials. [SkipUnderRace] marks the tests that "make race" skips.
 //
 // [Seed] returns the seed for a randomized test. The Makefile sets TEST_SEED from the commit's
 // hash, so a commit always runs the same cases. Without the variable, each test picks a random

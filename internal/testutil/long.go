@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Medium marks a test that needs more than two seconds, or builds a program. CI always runs it.
+// Medium marks a test that needs more than two seconds, or builds a program. CI always runs it,
+// and runs a subset of these tests under the race detector.
 func Medium(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -30,4 +31,13 @@ func Long(t testing.TB) {
 func Trial(t testing.TB) {
 	t.Helper()
 	Long(t)
+}
+
+// SkipUnderRace marks a test that computes for seconds and starts no goroutine. The race detector
+// could only slow such a test down.
+func SkipUnderRace(t testing.TB) {
+	t.Helper()
+	if Race {
+		t.Skip("no concurrency for the race detector to check")
+	}
 }

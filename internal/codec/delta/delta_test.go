@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/codec/zframe"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 const testLimit = 64 << 20
@@ -90,6 +91,7 @@ func TestEncode_RoundTrip(t *testing.T) {
 
 // A very large base is indexed more sparsely, and moved data is still found.
 func TestEncode_LargeBase(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	base := noise(1, 40<<20)
 	target := join([]byte("front"), base[30<<20:], []byte("middle"), base[:20<<20], []byte("end"))
 	if d := roundTrip(t, base, target); len(d) > 2000 {
@@ -104,6 +106,7 @@ func TestEncode_LargeBase(t *testing.T) {
 // Claim: malicious input takes near-linear time. Method: encode 2 MiB of data that causes repeated
 // failed matches. This takes 0.1 s; a quadratic search would take minutes.
 func TestEncode_NearLinearOnHostileInput(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	const n = 2 << 20
 	repeated := func(s string, n int) []byte { return bytes.Repeat([]byte(s), n/len(s)+1)[:n] }
 	sawtooth := func(n int) []byte { // runs with long common prefixes that then diverge

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/loadgen"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // history holds the states of one run, one per step.
@@ -69,6 +70,7 @@ func syntheticHistories(testing.TB) []history {
 // Deltas are much smaller than their states: less than 1/130 for real histories, as documented.
 // Timings are logged but not asserted, because they depend on machine load.
 func TestEncode_HistoriesAreSmall(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	for _, tc := range []struct {
 		name      string
 		histories func(testing.TB) []history

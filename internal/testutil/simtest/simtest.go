@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
@@ -38,7 +39,7 @@ var loopback atomic.Pointer[simnet.Host]
 func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
-	if raceDetector {
+	if testutil.Race {
 		// The race detector crashes when two processors run the timers of one synctest bubble at
 		// once (Go 1.26).
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

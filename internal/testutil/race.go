@@ -3,6 +3,7 @@
 
 //go:build race
 
-package membership
+package testutil
 
-const raceEnabled = true
+// Race reports whether the race detector is enabled.
+const Race = true
