@@ -16,6 +16,7 @@ import { retryAfterMs } from "./transient.js";
 import type { Version } from "./version.js";
 
 const maxClaims = 64; // agents per call
+const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const maxDelay = 366 * 86_400_000;
 const pause = 1000; // ms before a failed call is repeated
 
@@ -37,6 +38,11 @@ export interface Grant {
   hasMoreMessages: boolean;
   /** Returns the cluster's time, in ms since 1970. */
   clock(): number;
+  /**
+   * Reads the cluster's time from the node, which also corrects `clock`. It is set only if the node
+   * has a test clock, and it never rejects.
+   */
+  readTestClock: (() => Promise<number>) | undefined;
 }
 
 /** A claim in the HTTP API's format. */
@@ -136,14 +142,21 @@ export async function claimOnce(
   const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait, signal });
   const received = performance.now();
   const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
+  let origin = time_ms - received; // the cluster's time at which performance.now() was 0
+  const clock = () => origin + performance.now();
+  const read = async () => {
+    const status = await db.call("GET", "cluster", { query: { namespace: undefined } }).catch(() => undefined);
+    origin = Math.max(origin, Number(status?.headers.get(testClockHeader) ?? 0) - performance.now());
+    return clock();
+  };
+  const readTestClock = answer.headers.get(testClockHeader) ? read : undefined;
   return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages }) => {
     const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version });
     hold.renewed([steady + waited_ms, wall + waited_ms]);
     db.keeper.add(hold);
     const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
-    const clock = () => time_ms + performance.now() - received;
     const unread = messages.map((message) => new Message(message));
-    return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock };
+    return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock, readTestClock };
   });
 }
 

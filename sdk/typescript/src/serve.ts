@@ -229,9 +229,12 @@ class DueRunner<S> extends Runner<S> {
   async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
     const own = this.#own;
     let wake = woke ? null : this.#wake;
+    // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
+    let correctedWake: Promise<number> | undefined;
     // Saves in the middle of a step, and keeps the agent due. The save may consume the message that
     // caused the step, and the step must still be repeated if it then fails.
-    const saveUnfinished = (turn: Turn<S>) => {
+    const saveUnfinished = async (turn: Turn<S>) => {
+      if (correctedWake) wake = await correctedWake;
       const pending = wake ?? (woke ? this.#wake : null);
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), [unfinishedLabel]: String(pending ?? "none") });
     };
@@ -243,8 +246,12 @@ class DueRunner<S> extends Runner<S> {
         turn.consumed.length < maxConsumed ? receive({ ...options, timeout: options.timeout ?? 0 }) : undefined,
       sleepUntil: (time: Date | number | null) => {
         wake = time === null ? null : millis(time);
+        correctedWake = undefined;
       },
-      sleepFor: (ms: number) => served.sleepUntil(this.#grant.clock() + millis(ms)),
+      sleepFor: (ms: number) => {
+        served.sleepUntil(this.#grant.clock() + millis(ms));
+        correctedWake = this.#grant.readTestClock?.().then((time) => millis(time + millis(ms)));
+      },
     });
     let isLast: boolean;
     try {
@@ -258,6 +265,7 @@ class DueRunner<S> extends Runner<S> {
       own.rewindInbox();
     }
     await turn.output.close();
+    if (correctedWake) wake = await correctedWake;
     const isIgnored = cause > 0 && cause === own.firstUnread && !turn.consumed.some(({ number }) => number === cause);
     const retries = isIgnored ? this.#retries + 1 : 0;
     await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
