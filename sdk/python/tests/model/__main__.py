@@ -105,7 +105,8 @@ def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> in
         failed += is_new
         reached.update({f"{subject}: {name}": count for name, count in result.counts.items()})
         if result.check:
-            hits[kind := subject, result.known or result.check] += 1
+            kind = subject, result.known or result.check
+            hits[kind] += 1
             firsts.setdefault(kind, (label, seconds, result))
         if is_new:
             print(f"{seconds:5.0f} s {label} FAILED {result.check} {sorted(result.facts)} {result.logs}: {result.message}")

@@ -56,9 +56,8 @@ class Renderer:
         fields = ["item: str", *(['currency: str = "EUR"'] if self.version and self.plan.get("field") else [])]
         app = ["asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())"] if self.plan.get("uvloop") else []
         app.append("\n".join(["@dataclasses.dataclass", "class Order:", *_indent(fields)]))
-        app += map(self.workflow, programs.workflows_of(programs.version_of(self.plan["workflows"], self.version)))
-        for workflow in programs.workflows_of(self.plan["workflows"]):
-            self.is_async = bool(workflow.get("async"))
+        for workflow in programs.workflows_of(self.plan["workflows"]):  # a child that is no longer called may still have runs
+            app.append(self.workflow(workflow))
             for op in programs.operations(workflow["body"]):
                 if op.get("kept") and op.get("edit") == ("add", "remove")[self.version]:
                     self.define(op)  # this version has the function, and does not call it
@@ -79,8 +78,14 @@ class Renderer:
 
     def workflow(self, workflow: Op) -> str:
         self.is_async = bool(workflow.get("async"))
-        body = ['at, order = Probe(run, name), Order("rope")', *self.body(workflow["body"]), "return at.result()"]
-        return "\n".join([f"@durable.workflow(name={workflow['id']!r})", f"{self.definition} {workflow['id']}(run, name):", *_indent(body)])
+        body = [
+            'at, order = Probe(run, name), Order("rope")',
+            *self.body(programs.version_of(workflow["body"], self.version)),
+            "return at.result()",
+        ]
+        return "\n".join(
+            [f"@durable.workflow(name={workflow['id']!r})", f"{self.definition} {workflow['id']}(run, name):", *_indent(body)]
+        )
 
     def body(self, ops: list[Op]) -> list[str]:
         return [line for op in ops for line in self.statement(op)]

@@ -1,0 +1,78 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Tests of the model test's own parts. ``python -m model`` plays the plans."""
+
+import json
+import pathlib
+import subprocess
+import sys
+
+import pytest
+
+from model import cases, known, plans
+from model.invariants import Invariant, Violation
+from model.player import Result
+from model.shrink import shrink
+
+
+@pytest.mark.parametrize("name", plans.SUBJECTS)
+def test_a_seed_gives_one_plan_which_survives_its_case(name, tmp_path):
+    for seed in range(20):
+        plan = plans.generate(name, seed)
+        assert plan == json.loads(json.dumps(plan)) == plans.generate(name, seed) != plans.generate(name, seed + 1)
+        (tmp_path / "case.txt").write_text(cases.render(Result(plan, "once/repeated", "a message")))
+        assert cases.read(tmp_path / "case.txt") == plan
+        for path, text in plans.subject(name).sources(plan).items():
+            if path.endswith(".py"):
+                compile(text, f"{name}:{seed} {path}", "exec")
+
+
+def test_a_seed_gives_the_same_plans_in_every_process(monkeypatch):
+    """The order of a set of strings differs between processes, so a generator must not depend on it."""
+    script = "from model import plans; print([plans.generate(name, seed) for name in plans.SUBJECTS for seed in range(20)])"
+    outputs = set()
+    for salt in "12":
+        monkeypatch.setenv("PYTHONHASHSEED", salt)
+        outputs.add(subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout)
+    assert len(outputs) == 1
+
+
+def test_the_shrinker_keeps_only_what_the_same_check_needs():
+    def play(jobs):
+        for cut, plan in jobs:
+            needed = [event for event in plan["events"] if event["n"] in (7, 23)]
+            fails = len(needed) == 2 and needed[0].get("loud")
+            yield cut, Result(plan, "once/repeated" if fails else "progress/stuck")
+
+    plan = {"extra": 1, "events": [{"n": n, "loud": True} for n in range(40)]}
+    smallest = shrink(Result(plan, "once/repeated"), {"extra", "loud"}, play, 600)
+    assert smallest.plan == {"events": [{"n": 7, "loud": True}, {"n": 23}]}
+
+
+@pytest.mark.parametrize(
+    ("subject", "check", "facts", "name"),
+    [
+        ("runs", "repeated", ["retry", "child", "other"], "narrow"),
+        ("runs", "repeated", ["retry"], "wide"),
+        ("runs", "repeated", ["child"], ""),
+        ("runs", "dropped", ["retry", "child"], ""),
+        ("limits", "repeated", ["retry", "child"], ""),
+    ],
+)
+def test_a_line_excuses_only_its_subject_check_and_facts(subject, check, facts, name, tmp_path, monkeypatch):
+    lines = (
+        "# a comment\n\nwide | runs | once/repeated | retry | Text | with a bar.\r\nnarrow|runs|once/repeated|child  retry|Text.\n"
+    )
+    (tmp_path / "list").write_text(lines, encoding="utf-8-sig")
+    monkeypatch.setenv("TEST_KNOWN_FAILURES", str(tmp_path / "list"))
+    assert known.match(known.load(), subject, Violation(Invariant.ONCE, check, "", facts)) == name
+
+
+def test_every_known_failure_has_a_case_of_its_check(monkeypatch):
+    monkeypatch.delenv("TEST_KNOWN_FAILURES", raising=False)
+    failures = [failure for failure in known.load() if failure.subject not in ("sim", "fsm")]
+    for failure in failures:
+        case = pathlib.Path(__file__).parent / failure.subject / "cases" / f"{failure.name}.txt"
+        checks = {each.check for each in failures if (each.subject, each.name) == (failure.subject, failure.name)}
+        assert case.read_text().partition(":")[0] in checks, case
