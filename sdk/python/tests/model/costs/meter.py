@@ -16,8 +16,9 @@ from dataclasses import dataclass
 from urllib.parse import urlsplit
 
 REQUEST = re.compile(rb"([A-Z]+) /v1/([^ ?]*)\S* HTTP/1\.1\r\n")
-# These requests grow with time instead of work. A poll counts only if its response contains the given text.
-PERIODIC = re.compile(rb"POST renew|GET queues|\w+ locks/.*")
+# These requests grow with time instead of work: renewals, locks, and the polls of queues and children.
+# Each other poll counts only if its response contains the given text.
+PERIODIC = re.compile(rb"POST renew|GET queues|GET agents/.*|PUT leases/.*|\w+ locks/.*")
 POLLS = {re.compile(rb"POST queues/claim"): b'"agent"', re.compile(rb"GET messages/.*"): b'"number"'}
 
 

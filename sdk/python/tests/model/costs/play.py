@@ -9,7 +9,7 @@ import collections
 import contextlib
 import runpy
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import hawserdb
@@ -94,7 +94,7 @@ class Driver:
 
     def wait(self, goal: str, is_reached: Callable[[], object]) -> None:
         violation = Violation(Invariant.PROGRESS, "part", f"the run of size {self.n} has not reached {goal}")
-        self.stage.until(lambda: None if is_reached() else violation)
+        self.stage.until(lambda: None if is_reached() else violation, extra=self.n)  # a wait may include n operations
 
     def is_in(self, run_id: str, state: str) -> bool:
         status = durable.status(run_id, hawser=self.stage.hawser)
@@ -125,14 +125,11 @@ class Driver:
             self.wait(f"the result of {place}", lambda place=place: place in self.passed)
 
     def receive(self, part: dict[str, Any], index: int) -> None:
-        self.deliver(part, index, lambda place: durable.send(self.id, f"message {place[2]}", hawser=self.client))
+        with self.gate(part, index):
+            self.deliver(part, index, lambda place: durable.send(self.id, f"message {place[2]}", hawser=self.client))
 
     def join(self, part: dict[str, Any], index: int) -> None:
         places, wait = [(self.n, index, number) for number in range(self.n)], part.get("wait")
-        for place in places:
-            self.wait(f"the child {place}", lambda place=place: place in self.children)
-            if wait:
-                self.await_state(self.children[place], "sleeping" if wait == "sleep" else "waiting")
 
         def end(place: Place) -> None:
             if wait == "ask":
@@ -143,17 +140,30 @@ class Driver:
                 self.stage.node.advance(HOUR)
             self.await_state(self.children[place], "done")
 
-        self.deliver(part, index, end)
+        with self.gate(part, index):
+            for place in places:
+                self.wait(f"the child {place}", lambda place=place: place in self.children)
+                if wait:
+                    self.await_state(self.children[place], "sleeping" if wait == "sleep" else "waiting")
+            self.deliver(part, index, end)
+
+    @contextlib.contextmanager
+    def gate(self, part: dict[str, Any], index: int) -> Iterator[None]:
+        """Take the run's slot for the duration of a block, so that the run sees the block's events together."""
+        if "one_by_one" in part:
+            yield
+            return
+        self.app["blocker"].start(f"blocker-{self.n}-{index}", self.n, index, hawser=self.client)
+        self.wait("the blocker", lambda: (self.n, index) in self.held)
+        yield
+        self.release((self.n, index))
 
     def deliver(self, part: dict[str, Any], index: int, end: Callable[[Place], object]) -> None:
-        """End the n waits of a part. To end them together, keep the run out of the worker by taking its slot."""
+        """End the n waits of a part."""
         places = [(self.n, index, number) for number in range(self.n)]
         if "one_by_one" not in part:
-            self.app["blocker"].start(f"blocker-{self.n}-{index}", self.n, index, hawser=self.client)
-            self.wait("the blocker", lambda: (self.n, index) in self.held)
             for place in places:
                 end(place)
-            self.release((self.n, index))
             return
         since = time.monotonic()
         for place in places:

@@ -75,7 +75,9 @@ def child(run, wait, *place):
 def generate(rng: random.Random) -> Plan:
     plan: Plan = {"async": True} if rng.random() < 0.6 else {}
     kinds = ["steps", "sleeps", "stream", "pause", "messages", "children", "children", "children", *["gather"] * 2 * len(plan)]
-    return plan | {"size": 3, "parts": [_part(rng, kind) for kind in rng.choices(kinds, k=rng.choice([1, 1, 2, 3]))]}
+    parts = [_part(rng, kind) for kind in rng.choices(kinds, k=rng.choice([1, 1, 2, 3]))]
+    is_quick = len(parts) == 1 and "one_by_one" not in parts[0]  # a larger size shows growth that fixed costs hide
+    return plan | {"size": rng.choice([3, 10]) if is_quick else 3, "parts": parts}
 
 
 def _part(rng: random.Random, kind: str) -> dict[str, Any]:

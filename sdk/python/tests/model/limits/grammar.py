@@ -22,19 +22,19 @@ OPTIONAL = frozenset(
 TENANTS = "abc"
 MAX_RUNS = 24  # including children
 FEATURES = {  # each with its probability
-    "rate": 0.45,
-    "keyed": 0.6,
+    "rate": 0.5,
+    "keyed": 0.7,
     "shared": 0.3,
     "async": 0.35,
     "step": 0.3,
     "sleep": 0.2,
     "ask": 0.2,
     "children": 0.3,
-    "script": 0.25,
+    "script": 0.2,
     "cancel": 0.25,
-    "fatal": 0.3,
+    "fatal": 0.35,
     "transient": 0.2,
-    "deploy": 0.4,
+    "deploy": 0.45,
     "overlap": 0.3,
     "worker": 0.2,
     "terminate": 0.12,
@@ -78,8 +78,10 @@ class _Grammar:
         weights |= {"retire": 1} if {"deploy", "overlap"} <= self.on else {}
         kinds = rng.choices(sorted(weights), [weights[kind] for kind in sorted(weights)], k=rng.randint(4, 12))
         kinds[:0] = ["script" if self.maybe("script") else "start", *["start"] * rng.randint(0, 2)]
+        if self.maybe("deploy"):  # while there is a backlog
+            kinds.insert(rng.randint(1, 3), "deploy")
         for _ in range(1 + bool(self.on & {"kill", "pause"})):
-            kinds.insert(rng.randint(0, 6) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker")
+            kinds.insert(rng.randint(0, 5) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker")
         return plan | {"events": [event for kind in kinds if (event := self.event(kind))]}
 
     def limit(self, id_: str) -> dict[str, Any]:
@@ -91,7 +93,7 @@ class _Grammar:
     def changed(self, id_: str) -> dict[str, Any]:
         """Return a limit after a deploy: with one other option, replaced, or removed."""
         rng, limit = self.rng, self.limits[id_]
-        numbers = [option for option in ("concurrency", "hours") if option in limit]
+        numbers = [option for option in ("concurrency", "hours", "hours") if option in limit]
         change = rng.choice([*numbers * 4, "shared", "keyed", "replace", "remove"]) if numbers else "replace"
         if change in ("replace", "remove"):
             return self.limit(id_) if change == "replace" else {}
@@ -131,7 +133,7 @@ class _Grammar:
         if kind in ("deploy", "rollback"):
             return event | ({"overlap": True} if self.maybe("overlap") else {})
         return event | {
-            "worker": {"threads": rng.choice([1, 1, 2, 2, 4, 8])},
+            "worker": {"threads": rng.choice([1, 1, 1, 2, 2, 4, 8])},
             "advance": {"hours": rng.choice([1, 1, 2, 4])},
             "outage": {"how": rng.choice(["kill", "pause"]), "long": rng.random() < 0.5},
             "retry": rng.choice([{"pick": rng.randrange(8)}, {"prefix": True}]),
