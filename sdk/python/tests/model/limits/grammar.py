@@ -31,7 +31,7 @@ FEATURES = {  # each with its probability
     "ask": 0.2,
     "children": 0.3,
     "script": 0.2,
-    "cancel": 0.25,
+    "cancel": 0.3,
     "fatal": 0.35,
     "transient": 0.2,
     "deploy": 0.45,
@@ -79,9 +79,9 @@ class _Grammar:
         kinds = rng.choices(sorted(weights), [weights[kind] for kind in sorted(weights)], k=rng.randint(4, 12))
         kinds[:0] = ["script" if self.maybe("script") else "start", *["start"] * rng.randint(0, 2)]
         if self.maybe("deploy"):  # while there is a backlog
-            kinds.insert(rng.randint(1, 3), "deploy")
+            kinds.insert(rng.randint(1, 2), "deploy")
         for _ in range(1 + bool(self.on & {"kill", "pause"})):
-            kinds.insert(rng.randint(0, 5) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker")
+            kinds.insert(rng.randint(1, 5) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker")
         return plan | {"events": [event for kind in kinds if (event := self.event(kind))]}
 
     def limit(self, id_: str) -> dict[str, Any]:
@@ -117,8 +117,8 @@ class _Grammar:
 
     def event(self, kind: str) -> dict[str, Any] | None:
         rng, event = self.rng, {"kind": kind}
+        name = "w0" if rng.random() < 0.7 else rng.choice(self.workflows)["name"]
         if kind in ("start", "script"):
-            name = "w0" if rng.random() < 0.7 else rng.choice(self.workflows)["name"]
             count = min(rng.choice([1, 2, 3, 6, 9]) if kind == "start" else 1, (MAX_RUNS - self.runs) // self.size(name))
             self.runs += count * self.size(name)
             event |= {"workflow": name, "tenant": rng.choice(TENANTS), **({"count": count} if count > 1 else {})}
@@ -127,7 +127,7 @@ class _Grammar:
             event |= {"pick": rng.randrange(8), "count": rng.choice([1, 1, 2, 4])}
             return event | next(({"outcome": outcome} for outcome in ("fatal", "transient") if self.maybe(outcome, 0.6)), {})
         if kind == "deploy":
-            id_ = rng.choice(self.workflows)["limit"]
+            id_ = next(workflow["limit"] for workflow in self.workflows if workflow["name"] == name)
             self.limits[id_] = self.changed(id_)
             event |= {"limit": id_, "to": self.limits[id_]}
         if kind in ("deploy", "rollback"):
@@ -138,5 +138,5 @@ class _Grammar:
             "outage": {"how": rng.choice(["kill", "pause"]), "long": rng.random() < 0.5},
             "retry": rng.choice([{"pick": rng.randrange(8)}, {"prefix": True}]),
             "cancel": {"pick": rng.randrange(8), "held": rng.random() < 0.7},
-            **{name: {"pick": rng.randrange(8)} for name in ("answer", "terminate", "kill", "pause")},
+            **{other: {"pick": rng.randrange(8)} for other in ("answer", "terminate", "kill", "pause")},
         }.get(kind, {})

@@ -318,7 +318,7 @@ class Reference:
             facts |= {"limit-with-rate-changed"} if old.hours or any(limit.hours for limit in limits) else set()
             facts |= {"old-concurrency-full"} if self._is_full(run, old) else set()
         for limit, other in itertools.product(limits, self._due()):
-            if not run.charge and other.key(limit) == run.key(limit) and self._waits_for_rate(other, limit):
+            if limit.concurrency and not run.charge and other.key(limit) == run.key(limit) and self._waits_for_rate(other, limit):
                 facts.add("continues-behind-a-start")
         return sorted(facts)
 
