@@ -23,8 +23,8 @@ from model.stage import Stage
 SCALE, MAX_GROWTH = 10, 15
 TTL = 600  # seconds; no claim expires, even on a busy machine
 # A worker may keep a waiting run for a time, to save replays. Before each of the events that come one by one, the plan
-# gives the run GAP seconds to leave its worker. If a busy machine stretches the gap beyond MAX_GAP, the worker has the
-# right to drop the run, and the larger play is not charged for the next event.
+# gives the run GAP seconds to leave its worker. If a busy machine may have made the run wait there for over MAX_GAP,
+# the worker has the right to drop the run, and the larger play is not charged for the next event.
 GAP, MAX_GAP = 0.5, 1.0
 
 Place = tuple[Any, ...]
@@ -167,13 +167,13 @@ class Driver:
             return
         since = time.monotonic()
         for place in places:
-            while time.monotonic() < since + GAP and not self.is_in(self.id, "sleeping"):
+            while not (has_left := self.is_in(self.id, "sleeping")) and time.monotonic() < since + GAP:
                 time.sleep(GAP / 8)
-            before = self.costs()
+            checked, before = time.monotonic(), self.costs()
             end(place)
-            ended = time.monotonic()
+            stayed_until = checked if has_left else time.monotonic()  # at the latest
             self.wait(f"the result of {place}", lambda place=place: place in self.passed)
-            if min(ended, self.passed[place]) > since + MAX_GAP:
+            if min(stayed_until, self.passed[place]) > since + MAX_GAP:
                 self.excused += self.costs() - before
                 self.stage.count("events excused on a busy machine")
             since = self.passed[place]
