@@ -12,13 +12,13 @@ from model.plans import Plan
 from model.served import program
 from model.served.program import WOKE, Field, Op
 
-LANGUAGES = {"python": 9, "go": 6, "typescript": 5}
+LANGUAGES = {"python": 11, "go": 6, "typescript": 4}
 # The probability that a plan has each feature.
 FEATURES = {
-    "timers": 0.6, "send": 0.35, "ask": 0.3, "effect": 0.3, "stream": 0.35, "fail": 0.2, "finish": 0.12,
+    "timers": 0.6, "send": 0.35, "ask": 0.35, "effect": 0.3, "stream": 0.35, "fail": 0.25, "finish": 0.12,
     "outage": 0.6, "deploy": 0.55, "hold": 0.35, "node": 0.15, "restore": 0.15, "hurry": 0.25,
 }  # fmt: skip
-EDITS = {"add": 4, "extend": 4, "remove": 1, "reorder": 1, "rename": 1, "move": 1}
+EDITS = {"add": 4, "extend": 7, "remove": 1, "reorder": 1, "rename": 1, "move": 1}
 TYPES = ("number", "text", "enum", "list")
 RECORDS = ("", "", "profile", "profile.address")
 # Minutes. Together with MAX_EVENTS they keep a plan below a day, the lifetime of streams and of senders' sessions.
@@ -72,7 +72,7 @@ class _Generator:
             "language": self.language,
             **self.maybe(0.3 * (self.language == "python"), "async"),
             **self.maybe(0.3, "schema"),
-            **self.maybe(0.7 if "ask" in self.features else 0.3, "slots", rng.choice((1, 2, 2, 3))),
+            **self.maybe(0.8 if "ask" in self.features else 0.3, "slots", rng.choice((1, 1, 2, 2, 3))),
             "fields": fields,
             "steps": [{"name": name, "ops": self.ops(name)} for name in [WOKE] * has_timers + self.steps],
             "agents": [
@@ -123,7 +123,7 @@ class _Generator:
             return self.outage(depth)
         if kind == "deploy":
             begin = {"kind": "deploy", "edits": self.edits(), **self.maybe(0.3, "keep")}
-            end = [{"kind": "rollback", **self.maybe(0.2, "keep")}, *self.traffic()] * (rng.random() < 0.7)
+            end = [{"kind": "rollback", **self.maybe(0.2, "keep")}, self.send()] * (rng.random() < 0.8)
             return [begin, self.send(), *(self.episode(depth - 1) if rng.random() < 0.3 else ()), *end]
         if kind == "hold":
             points = ["begin", "end", "end"] + ["effect"] * ("effect" in self.features) + ["answer"] * ("ask" in self.features)
