@@ -31,9 +31,8 @@ Event = dict[str, Any]
 
 PREFIX = "shop"
 SHORT_TTL, LONG_TTL = 2, 120  # seconds; only a plan with a crash needs claims that expire soon
-CRASHES = ("kill", "pause", "kill node", "pause node", "restore")
-MAX_CRASHES = 2  # after more, a worker sets runs aside
-SUSPECT_WAIT = 20  # seconds for which runs that have crashed twice wait for their turn
+CRASHES = {"kill", "pause", "kill-node", "pause-node", "restore"}
+QUIET, MAX_QUIET_WAITS = 0.02, 200  # seconds without a report after which the statuses are read
 MAX_FINAL_ROUNDS = 200
 
 
@@ -47,6 +46,10 @@ def play(plan: Plan, stage: Stage) -> None:
         raise
 
 
+def _is_crash(event: Event) -> bool:
+    return event["kind"] in CRASHES or event.get("stop") == "kill"
+
+
 def _pick(event: Event, items: Sequence[T]) -> list[T]:
     """Return the item that an event selects, or no item if there is none."""
     return [items[event.get("pick", 0) % len(items)]] if items else []
@@ -55,11 +58,10 @@ def _pick(event: Event, items: Sequence[T]) -> list[T]:
 class Director:
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self.plan, self.stage, self.hawser = plan, stage, stage.hawser
-        has_crash = any(event["kind"] in CRASHES or event.get("stop") == "kill" for event in plan["events"])
-        self.observer = Observer(stage, Reference(has_crash), plan.get("threads", 8))
+        self.observer = Observer(stage, Reference(any(map(_is_crash, plan["events"]))), plan.get("threads", 8))
         self.workers: list[Process] = []
         self.statuses: dict[str, durable.RunStatus] = {}
-        self.version = self.crashes = 0
+        self.version = 0
         self.numbers = itertools.count(1)
         self.archive: tuple[pathlib.Path, Reference, dict[str, durable.RunStatus]] | None = None
         ops = [op for workflow in programs.workflows_of(plan["workflows"]) for op in programs.operations(workflow["body"])]
@@ -81,20 +83,20 @@ class Director:
 
     def apply(self, event: Event) -> None:
         kind = event["kind"]
-        if kind in CRASHES or event.get("stop") == "kill":
-            if self.crashes == MAX_CRASHES:
+        if _is_crash(event) and any(run.events & CRASHES for run in self.in_state("open")):
+            if kind != "deploy":  # workers execute runs that have crashed twice one at a time, and held calls would stall that
                 return
-            self.crashes += 1
-        if kind not in ("release", "kill", "pause", "kill node", "pause node") and self.workers:
+            event = {**event, "stop": "terminate"}
+        if kind not in ("release", "kill", "pause", "kill-node", "pause-node") and self.workers:
             self.settle()
-        getattr(self, kind.replace(" ", "_"))(event)
+        getattr(self, kind.replace("-", "_"))(event)
 
     def note(self, kind: str, text: str = "", runs: Sequence[Run] = ()) -> None:
         self.stage.note(f"{kind} {text}".strip())
         self.stage.count(kind)
         with self.stage.lock:
             for run in runs:
-                run.events.add(kind.replace(" ", "-"))
+                run.events.add(kind)
 
     def runs(self) -> list[Run]:
         """Return the runs that have an id and are not cancelled."""
@@ -105,7 +107,7 @@ class Director:
         return [run for run in self.runs() if run.name in self.statuses and self.statuses[run.name].state in states]
 
     def settle(self) -> None:
-        self.stage.until(self.unsettled, extra=self.extra + SUSPECT_WAIT * (self.crashes > 1))
+        self.stage.until(self.unsettled, extra=self.extra)
         self.extra = 0
 
     def unsettled(self) -> Violation | None:
@@ -116,8 +118,12 @@ class Director:
                     Invariant.PROGRESS, "worker-exited", f"a worker exited with {worker.code}: {worker.output()[-2000:]}"
                 )
         with self.stage.lock:
+            for _ in range(MAX_QUIET_WAITS):  # reading the statuses costs CPU time, so let the reports end first
+                if not self.stage.lock.wait(QUIET):
+                    break
             changes, ids = self.reference.changes, {name: run.id for name, run in self.reference.runs.items() if run.id}
-        self.statuses = {name: durable.status(run_id, hawser=self.hawser) for name, run_id in ids.items()}
+        done = {name: status for name, status in self.statuses.items() if status.state == "done" and not status.owner}
+        self.statuses = {name: done.get(name) or durable.status(run_id, hawser=self.hawser) for name, run_id in ids.items()}
         with self.stage.lock:
             if changes != self.reference.changes:
                 return Violation(Invariant.PROGRESS, "restless", "the runs never come to rest")
@@ -134,6 +140,28 @@ class Director:
             self.note("start", f"{name} of {workflow['id']}")
             declaration = durable.workflow(lambda run, name: None, name=workflow["id"])
             declaration.start(f"{PREFIX}/{name}", name, hawser=self.hawser)
+            for inner in event["events"]:
+                self.settle()
+                self.feed(inner, self.reference.runs[name])
+
+    def feed(self, event: Event, root: Run | None = None) -> bool:
+        """Give a run or its children one thing that they wait for, and report whether there was any."""
+        runs = [run for run in self.runs() if not root or run in self.reference.tree(root)]
+        sleeping = [run for run in self.in_state("sleeping") if run in runs]
+        receivers = [run for run in sleeping if any(op["kind"] == "receive" for op in run.pending())]
+        if held := [each for each in self.held() if not root or each[0] in runs]:
+            self.release_calls(held if event.get("all") else _pick(event, held))
+        elif questions := [each for each in self.questions() if each[0] in runs]:
+            self.answer_question(*_pick(event, questions)[0])
+        elif failed := [run for run in self.in_state("failed") if run in runs and not self.is_seen_by_parent(run)]:
+            self.retry_runs(_pick(event, failed))
+        elif receivers and not event.get("timeout"):
+            self.send_to(_pick(event, receivers)[0])
+        elif sleeping:
+            self.advance({})
+        else:
+            return False
+        return True
 
     def held(self) -> list[tuple[Run, str, Call]]:
         with self.stage.lock:
@@ -142,14 +170,16 @@ class Director:
             ]
             return [(run, op, call) for run, op, record in records for call in record.calls if call.is_held and not call.is_dead]
 
-    def release(self, event: Event, pid: int | None = None) -> None:
-        held = [each for each in self.held() if pid in (None, each[2].pid)]
+    def release(self, event: Event) -> None:
+        self.release_calls(self.held() if event.get("all") else _pick(event, self.held()))
+
+    def release_calls(self, held: list[tuple[Run, str, Call]], is_draining: bool = False) -> None:
         with self.stage.lock:
-            for run, op, call in held if event.get("all") else _pick(event, held):
+            for run, op, call in held:
                 record = run.records[op]
                 call.is_held, call.failure = False, None if record.has_failed else run.ops()[op].get("failure")
                 record.has_failed |= bool(call.failure)
-                call.is_interrupted |= bool(pid and call.failure)  # an error during a shutdown is not the step's outcome
+                call.is_interrupted |= bool(is_draining and call.failure)  # an error during a shutdown is not the step's outcome
                 self.extra += self.block_seconds * (run.ops()[op].get("host") in ("blocking", "slices"))
                 self.note("release", call.receipt + (f" with a {call.failure} error" if call.failure else ""))
             self.stage.lock.notify_all()
@@ -181,18 +211,21 @@ class Director:
 
     def answer(self, event: Event) -> None:
         for run, text in _pick(event, self.questions()):
-            if text.endswith(DOUBT):
-                value, run.repeats = "again", run.repeats + 1
-            elif (name := text.removesuffix("?")) in run.ops():
-                run.records[name].answers = [value := f"answer {next(self.numbers)}"]
-            else:  # the rules allow this question, and the reference does not follow a person's decision
-                self.note("allowed question", text)
-                self.cancel_tree(self.reference.runs[run.name.partition("/")[0]])
-                self.cancel_tree(run)
-                return
-            self.note("answer", f"{run.name} {text} {value}")
-            with contextlib.suppress(*[hawserdb.Invalid] * text.endswith(DOUBT)):  # a late outcome has answered it
-                durable.answer(run.id, value, question=text, hawser=self.hawser)
+            self.answer_question(run, text)
+
+    def answer_question(self, run: Run, text: str) -> None:
+        if text.endswith(DOUBT):
+            value, run.repeats = "again", run.repeats + 1
+        elif (name := text.removesuffix("?")) in run.ops():
+            run.records[name].answers = [value := f"answer {next(self.numbers)}"]
+        else:  # the rules allow this question, and the reference does not follow a person's decision
+            self.note("allowed question", text)
+            self.cancel_tree(self.reference.runs[run.name.partition("/")[0]])
+            self.cancel_tree(run)
+            return
+        self.note("answer", f"{run.name} {text} {value}")
+        with contextlib.suppress(*[hawserdb.Invalid] * text.endswith(DOUBT)):  # a late outcome has answered it
+            durable.answer(run.id, value, question=text, hawser=self.hawser)
 
     def advance(self, event: Event) -> None:
         """Advance the clock past the next deadline, or by half the time until then."""
@@ -201,8 +234,11 @@ class Director:
             ends = [min(self.reference.deadline(run, op), self.reference.now + op["hours"] + 1) for run, op in waits]
             hours = min((end - self.reference.now for end in ends if end > self.reference.now), default=0)
             hours = hours // 2 if event.get("short") else math.ceil(hours)
-            self.reference.now += hours
         if hours:
+            for run in self.in_state("done"):  # streams expire
+                self.check_stream(run)
+            with self.stage.lock:
+                self.reference.now += hours
             self.note("advance", f"by {hours} hours")
             self.stage.node.advance(3600 * hours)
 
@@ -210,22 +246,27 @@ class Director:
 
     def retry(self, event: Event) -> None:
         """Retry a run or the prefix. A child whose error its parent has seen continues only through its parent."""
-        with self.stage.lock:
-            failed = [run for run in self.in_state("failed") if not run.retry]
-            needed = [run for run in failed if not self.is_seen_by_parent(run)]
-            chosen = needed if event.get("prefix") else _pick(event, needed)
-            for run in chosen:
-                run.retry, descendant = "due", run
-                while (culprit := descendant.culprit) and (
-                    descendant := self.reference.runs.get(f"{descendant.name}/{culprit['id']}")
-                ):
-                    descendant.retry = "allowed"
-        if event.get("prefix") and failed:
-            self.note("retry prefix", runs=failed)
+        failed = [run for run in self.in_state("failed") if not run.retry]
+        needed = [run for run in failed if not self.is_seen_by_parent(run)]
+        if not event.get("prefix"):
+            self.retry_runs(_pick(event, needed))
+        elif failed:
+            self.note("retry-prefix", runs=failed)
+            self.expect_retries(needed)
             durable.retry_all(PREFIX, hawser=self.hawser)
-        elif chosen:
-            self.note("retry", chosen[0].name, chosen)
-            durable.retry(chosen[0].id, hawser=self.hawser)
+
+    def retry_runs(self, runs: list[Run]) -> None:
+        self.expect_retries(runs)
+        for run in runs:
+            self.note("retry", run.name, [run])
+            durable.retry(run.id, hawser=self.hawser)
+
+    def expect_retries(self, runs: list[Run]) -> None:
+        with self.stage.lock:
+            for run in runs:
+                run.retry = "due"
+                while run.culprit and (run := self.reference.runs.get(f"{run.name}/{run.culprit['id']}")):
+                    run.retry = "allowed"
 
     def is_seen_by_parent(self, run: Run) -> bool:
         parent, _, op = run.name.rpartition("/")
@@ -264,6 +305,7 @@ class Director:
         for worker in self.workers.copy():
             self.stop_worker(worker, "kill")
         self.stage.node.restore(archive)
+        self.statuses = {}
         with self.stage.lock:
             reference.now, self.observer.reference = self.reference.now, reference
             for run in reference.runs.values():
@@ -313,7 +355,7 @@ class Director:
 
         def running() -> Violation | None:
             if "SIGTERM" in worker.output():
-                self.release({"all": True}, worker.pid)
+                self.release_calls([each for each in self.held() if each[2].pid == worker.pid], is_draining=True)
             return Violation(Invariant.PROGRESS, "no-exit", "a worker does not exit after SIGTERM") if worker.is_alive else None
 
         worker.terminate()
@@ -360,12 +402,12 @@ class Director:
             self.start_worker()
 
     def kill_node(self, _: Event) -> None:
-        self.note("kill node", runs=self.runs())
+        self.note("kill-node", runs=self.runs())
         self.stage.node.restart()
         self.extra += 5
 
     def pause_node(self, _: Event) -> None:
-        self.note("pause node", runs=self.runs())
+        self.note("pause-node", runs=self.runs())
         self.stage.node.pause()
         time.sleep(SHORT_TTL + 0.5)
         self.stage.node.resume()
@@ -377,20 +419,12 @@ class Director:
         """Give every run what it waits for, until all have ended, and check their results."""
         for _ in range(MAX_FINAL_ROUNDS):
             self.settle()
-            if self.held():
-                self.release({"all": True})
-            elif self.questions():
-                self.answer({})
-            elif [run for run in self.in_state("failed") if not self.is_seen_by_parent(run)]:
-                self.retry({})
-            elif receivers := [run for run in self.in_state("sleeping") if any(op["kind"] == "receive" for op in run.pending())]:
-                self.send_to(receivers[0])
-            elif self.in_state("sleeping"):
-                self.advance({})
-            else:
+            if not self.feed({"all": True}):
                 break
         else:
             raise Violation(Invariant.PROGRESS, "endless", f"the runs do not end: {self.statuses}")
+        self.retry({"prefix": True})  # every failure that is left was handled, so this must change nothing
+        self.settle()
         for run in self.in_state("done"):
             self.check_result(run)
             self.check_stream(run)
@@ -407,11 +441,10 @@ class Director:
 
     def check_stream(self, run: Run) -> None:
         """Check that after the resets a reader has exactly the text of each step's recorded call."""
-        seen = {name: run.records[name].outcomes[0] for name in run.executions[-1].seen if run.ops()[name].get("stream")}
-        receipts = {
-            name: outcome for name, outcome in seen.items() if "error" not in outcome and run.ops()[name].get("style") != "object"
-        }
-        if not receipts or "restore" in run.events:  # an archive has no streams
+        calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
+        receipts = {name: call.receipt for name, call in calls if run.records[name].outcomes == [call.receipt]}
+        is_recent = all(call.time == self.reference.now for _, call in calls) and "restore" not in run.events
+        if not receipts or not is_recent:  # streams expire, and an archive has none
             return
         steps = collections.defaultdict(list)
         for event in self.hawser.agent(f"runs/{run.id}").follow_stream():

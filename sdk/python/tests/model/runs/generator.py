@@ -25,8 +25,18 @@ EDITS = {
     "ask": ["add", "remove", "swap"],
     "child": ["add", "remove", "swap"],
 }
-FAULTS = {"kill": 3, "terminate": 2, "pause": 1, "outage": 3, "kill node": 1, "pause node": 1, "backup": 1, "cancel": 1}
-MAX_OPERATIONS = 14
+FAULTS = {"kill": 3, "terminate": 2, "pause": 1, "outage": 3, "kill-node": 1, "pause-node": 1, "backup": 1, "cancel": 1}
+STYLES = [None, None, "decorated", "decorated", "decorated", "decorated", "named", "object"]
+MAX_OPERATIONS = 12
+
+# A plan's theme makes some features likelier, and its focus makes some kinds of operations frequent.
+FOCUS = {
+    "deploys": [["step"], ["step"], ["step"], ["receive"], ["receive"], ["sleep"], ["ask"], ["child"]],
+    "hosts": [["step"]],
+    "failures": [["step"], ["child"], ["child"]],
+    "parallel": [["pool"], ["gather", "connect", "receive"], ["gather", "connect", "sleep"], ["race"], ["gather", "child", "ask"]],
+}
+THEMES = ["deploys", "deploys", "deploys", "hosts", "hosts", "failures", "parallel", "parallel"]
 
 
 def generate(rng: random.Random) -> Plan:
@@ -43,21 +53,28 @@ class Generator:
         self.size = 0
         self.functions: set[tuple[str, str]] = set()
 
-        def has(chance: float) -> bool:
-            return features.random() < chance
+        theme = features.choice(THEMES)
 
-        self.is_async = features.choice([0, 0.5, 1, 1, 1])
-        self.kinds = {"step": 10} | {kind: weight for kind, weight in KINDS.items() if has(0.15 if kind == "fork" else 0.45)}
-        self.hosts = features.sample(HOSTS, 2) + features.sample(BLOCKERS, features.randint(0, 1)) * 2 if has(0.4) else [None]
-        self.styles = features.sample(
-            [None, None, "decorated", "decorated", "decorated", "named", "object"], features.randint(1, 2)
-        )
-        self.names = features.sample(NAMES, features.choice([1, 2, len(NAMES)]))
-        self.failures = features.choice([0, 0, 0.25, 0.5])
-        self.once, self.stream = 0.3 * has(0.25), 0.5 * has(0.2)
-        self.edits = features.choice([0, 0, 1, 1, 2, 3])
-        self.faults = {kind: weight for kind, weight in FAULTS.items() if has(0.5 if kind == "kill" else 0.25)}
-        self.options = {"uvloop": has(0.25), "field": self.edits and has(0.3), "threads": 2 * has(0.15), "workers": 2 * has(0.1)}
+        def has(chance: float, **themes: float) -> bool:
+            return features.random() < themes.get(theme, chance)
+
+        self.is_async = 1 if has(0.5, hosts=1, parallel=0.8) else features.choice([0, 0.5])
+        focus = features.choice(FOCUS[theme])
+        self.kinds = {"step": 10} | {kind: weight for kind, weight in KINDS.items() if has(0.06 if kind == "fork" else 0.3)}
+        self.kinds |= dict.fromkeys(focus, 10)
+        self.hosts = [None]
+        if has(0.1, hosts=1):
+            self.hosts = [*features.sample(HOSTS, 2), *features.sample(BLOCKERS, 1 if has(0.8) else 0)]
+        self.styles = features.sample(STYLES, features.randint(1, 2))
+        self.names = features.sample(NAMES, features.choice([2, len(NAMES), len(NAMES)]))
+        self.failures = 0.4 * has(0.2, failures=1)
+        self.once, self.stream = 0.3 * has(0.2, failures=0.4), 0.5 * has(0.2)
+        self.edits = features.choice([1, 1, 2, 3]) * has(0.15, deploys=1)
+        self.edited = [kind for kind in focus if kind in EDITS] if has(0.7) else []
+        self.faults = {kind: weight for kind, weight in FAULTS.items() if has(0.3 if kind in ("kill", "outage") else 0.15)}
+        self.faults |= {"terminate": 2} if has(0, parallel=0.6) else {}
+        self.options = {"uvloop": has(0.1, hosts=0.5), "field": self.edits and has(0.3), "threads": 2 * has(0.1)}
+        self.options["workers"] = 2 * has(0.1, hosts=0)
 
     def plan(self) -> Plan:
         workflows = [self.workflow({"id": f"w{number}"}, 0) for number in range(self.rng.choice([1, 1, 2]))]
@@ -80,7 +97,8 @@ class Generator:
     def op(self, kind: str, is_async: bool, depth: int, is_branch: bool) -> Op:
         rng, op = self.rng, self.head(kind)
         if kind == "step":
-            op |= self.function(is_async) | self.some(once=self.once, stream=self.stream)
+            op |= self.function(is_async)
+            op |= {} if op.get("style") == "object" else self.some(once=self.once, stream=self.stream)
             if rng.random() < self.failures:
                 op["failure"] = "final" if "once" in op else rng.choice(["final", "final", "final", "transient"])
         elif kind in ("sleep", "receive", "ask"):
@@ -111,7 +129,7 @@ class Generator:
         home, name = self.rng.choice(free) if free else (HOMES[0], f"task{len(self.functions)}")
         self.functions.add((home, name))
         style, host = self.rng.choice(self.styles), self.rng.choice(self.hosts)
-        host = host if is_async or host in programs.BLOCKING_HOSTS else None
+        host = host if style != "object" and (is_async or host in programs.BLOCKING_HOSTS) else None
         return {key: value for key, value in {"home": home, "name": name, "style": style, "host": host}.items() if value}
 
     def edit(self, workflow: Op) -> None:
@@ -119,10 +137,16 @@ class Generator:
         bodies = [each["body"] for each in programs.workflows_of([workflow])][::-1]
         bodies += [branch for op in programs.operations(workflow["body"]) for branch in op.get("branches", ())]
         ops = [op for body in bodies for op in body if op["kind"] in EDITS]
+        ops = [op for op in ops if op["kind"] in self.edited] or ops
         for _ in range(self.edits if ops else 0):
             op = ops[min(self.rng.randrange(len(ops)), self.rng.randrange(len(ops)))]
             op["edit"] = self.rng.choice(EDITS[op["kind"]])
-            op |= self.some(kept=0.6) if op["kind"] == "step" and op["edit"] in ("add", "remove") else {}
+            if op["kind"] == "step" and op["edit"] in ("add", "remove"):
+                op |= self.some(kept=0.6 if op["edit"] == "remove" else 0.2)
+                namesake = self.rng.choice(ops)  # half of these steps have the name of another one
+                function = f"{op['home']}_{op['id']}", namesake.get("name")
+                if namesake["kind"] == "step" and self.rng.random() < 0.5:
+                    op["home"], op["name"] = function
 
     def events(self, workflows: list[Op]) -> list[dict[str, Any]]:
         rng, kinds = self.rng, {op["kind"] for each in programs.workflows_of(workflows) for op in programs.operations(each["body"])}
@@ -132,28 +156,30 @@ class Generator:
             "advance": 4 * bool(kinds & set(programs.WAITS)),
         }
         inputs["retry"] = 3 * bool(self.failures)
-        weights = {"release": 14, "start": 1, **inputs, **self.faults}
-        events = [self.event(self.draw(weights), inputs, workflows) for _ in range(rng.randint(6, 16))]
-        for _ in range(rng.choice([1, 1, 2]) if self.edits else 0):  # the second deploy is a rollback
-            events.insert(rng.randint(2, len(events)), self.event("deploy", inputs, workflows))
+        weights = {"release": 8, "feed": 6, **inputs, **self.faults}
+        events = [self.event(self.draw(weights), inputs, workflows) for _ in range(rng.randint(3, 10))]
+        for number in range(rng.choice([1, 1, 2]) if self.edits else 0):  # the second deploy is a rollback
+            events.insert(rng.randint(0, len(events) if number else 2), self.event("deploy", inputs, workflows))
         for index in [index for index, event in enumerate(events) if event["kind"] == "backup"][:1]:
             events.insert(rng.randint(index + 1, len(events)), {"kind": "restore"})
-        return [self.event("start", inputs, workflows) for _ in range(rng.randint(1, 3))] + events
+        return [self.event("start", inputs, workflows) for _ in range(rng.randint(2, 4))] + events
 
     def event(self, kind: str, inputs: Mapping[str, int], workflows: list[Op]) -> dict[str, Any]:
         event: dict[str, Any] = {"kind": kind}
         if kind == "start":
             event["workflow"] = self.rng.choice(workflows)["id"]
+            event["events"] = [{"kind": "feed", **self.some(timeout=0.4)} for _ in range(self.rng.randint(0, 4))]
         elif kind in ("outage", "deploy"):
             stop = self.rng.choice(["terminate", "terminate", "kill", *([None] if kind == "deploy" else [])])
             count = self.rng.randint(kind == "outage", 3) if stop and any(inputs.values()) else 0
             event |= {"stop": stop} if stop else {}
             event["events"] = [self.event(self.draw(inputs), inputs, workflows) for _ in range(count)]
-        elif kind in ("release", "send", "answer", "retry", "cancel", "kill", "terminate", "pause") and (
+        elif kind in ("release", "feed", "send", "answer", "retry", "cancel", "kill", "terminate", "pause") and (
             pick := self.rng.randrange(4)
         ):
             event["pick"] = pick
         options = {"release": {"all": 0.4, "hasty": 0.15}, "retry": {"prefix": 0.6}, "advance": {"short": 0.2}}
+        options["feed"] = {"timeout": 0.4}
         return event | self.some(**options.get(kind, {}))
 
     def draw(self, weights: Mapping[str, int]) -> str:

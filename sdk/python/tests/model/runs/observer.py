@@ -52,7 +52,7 @@ class Observer:
         elif kind == "broken":
             raise run.violation(Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}", [op])
         elif kind == "call" or not any(not call.is_held for call in record.calls):  # only the first connection is slow
-            call = Call(f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id)
+            call = Call(f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id, reference.now)
             if kind == "call":
                 self.stage.note(f"  {run.name} calls {call.receipt}")
                 reference.call(run, op, call)
@@ -89,13 +89,19 @@ class Observer:
             return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}", pending)
         if held and self._may_be_asking(run):  # a question stops all branches, and appears when their steps have ended
             return None
-        if ready := [op for op in pending if not self.reference.is_blocked(run, op)]:
-            return run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}", ready[:1])
+        ready = [op for op in pending if not self.reference.is_blocked(run, op)]
+        has_threads = not run.workflow.get("async") and any(op["kind"] == "gather" for op in run.ops().values())
+        if has_threads and status.state == "sleeping" and len(ready) < len(pending):
+            return None  # the manual allows a thread that is between two steps to stop with its run
+        if ready:
+            violation = run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}", ready[:1])
+            violation.facts |= {"owned" if status.owner else status.state}
+            return violation
         if held:
             return None
         if status.state != "sleeping" or status.owner:
             return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}", pending)
-        self._confirm(run, [op["id"] for op in pending])
+        self._confirm(run, [] if has_threads else [op["id"] for op in pending])
         return None
 
     def _may_be_asking(self, run: Run) -> bool:

@@ -33,7 +33,7 @@ Op = dict[str, Any]
 
 # The keys that the shrinker may delete.
 OPTIONAL = {"async", "style", "host", "once", "stream", "failure", "handler", "edit", "kept", "key", "spawn", "as_completed"}
-OPTIONAL |= {"uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short"}
+OPTIONAL |= {"uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
 
 WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")
@@ -99,7 +99,9 @@ def can_fail(op: Op) -> bool:
 
 def is_sound(plan: Plan) -> bool:
     """Report whether a plan can be rendered, and whether the replay rules give it exactly the results of the reference."""
-    return all(_is_well_formed(workflow) and _is_unambiguous(workflow) for workflow in workflows_of(plan["workflows"]))
+    deploys = [event for event in plan["events"] if event["kind"] == "deploy"]
+    rolls_back = len(deploys) > 1 or any("stop" not in event for event in deploys)
+    return all(_is_well_formed(each) and _is_unambiguous(each, rolls_back) for each in workflows_of(plan["workflows"]))
 
 
 def _is_well_formed(workflow: Op) -> bool:
@@ -126,12 +128,13 @@ def _is_well_formed(workflow: Op) -> bool:
 _EDITABLE_STYLES = {"rename": (None, "named"), "rekey": (None, "decorated"), "move": (None, "named", "decorated")}
 
 
-def _is_unambiguous(workflow: Op) -> bool:
+def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
     """Report whether no edit looks like another one: an added wait like a changed duration, or a removal like a move."""
     ops = list(operations(workflow["body"]))
     names = collections.Counter(op["name"] for op in ops if op["kind"] == "step")
     for op in ops:
-        vanishes = op.get("edit") in ("move", "rekey", "rename") or (op.get("edit") in ("add", "remove") and not op.get("kept"))
+        is_removed = op.get("edit") == "remove" or (op.get("edit") == "add" and rolls_back)
+        vanishes = op.get("edit") in ("move", "rekey", "rename") or (is_removed and not op.get("kept"))
         if op["kind"] == "step" and vanishes and names[op["name"]] > 1:
             return False
     segments: list[list[Op]] = [[]]  # the operations between two anchors that no edit touches

@@ -27,6 +27,7 @@ class Call:
     receipt: str
     pid: int
     execution: str
+    time: float
     is_held: bool = True
     is_dead: bool = False  # its process was killed while the call was held
     is_interrupted: bool = False  # a fault may have lost the call's outcome
@@ -58,7 +59,7 @@ class Execution:
     seen: set[str] = field(default_factory=set)
 
 
-@dataclass
+@dataclass(eq=False)
 class Run:
     name: str  # a child's name is that of its parent, a slash, and its operation
     workflow: Op
@@ -198,7 +199,7 @@ class Reference:
         earlier = [each for each in record.calls if each.failure != "transient"]
         twin = run.records.get(op.get("twin", ""))
         record.calls.append(call)
-        if op.get("once") and op.get("style") != "object" and earlier:
+        if op.get("once") and earlier:
             run.repeats -= 1
             if run.repeats < 0:
                 raise run.violation(

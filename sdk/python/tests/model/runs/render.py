@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import collections
+import json
 import re
 
 from model.plans import Plan
@@ -42,6 +43,11 @@ def sources(plan: Plan) -> dict[str, str]:
     return {f"v{version}/{name}.py": text for version in (0, 1) for name, text in Renderer(plan, version).modules().items()}
 
 
+def _with_imports(text: str) -> str:
+    lines = [line for name, line in IMPORTS.items() if re.search(rf"\b{name}[.( ]", text)]
+    return "\n".join([*lines, text if text.startswith("import") else f"\n{text}", ""])
+
+
 def _indent(lines: list[str]) -> list[str]:
     return [f"    {line}" for line in lines or ["pass"]]
 
@@ -61,12 +67,9 @@ class Renderer:
             for op in programs.operations(workflow["body"]):
                 if op.get("kept") and op.get("edit") == ("add", "remove")[self.version]:
                     self.define(op)  # this version has the function, and does not call it
-        imports = IMPORTS | {home: f"import {home}" for home in sorted(self.homes)}
-        modules = {"app": "\n\n".join(app)} | {home: "\n\n".join(sorted(set(texts))) for home, texts in self.homes.items()}
-        return {
-            name: "\n".join(line for word, line in imports.items() if re.search(rf"\b{word}[.( ]", text)) + f"\n\n{text}\n"
-            for name, text in modules.items()
-        }
+        app.insert(0, "\n".join(f"import {home}" for home in sorted(self.homes)))
+        modules = {"app": app} | {home: sorted(set(texts)) for home, texts in self.homes.items()}
+        return {name: _with_imports("\n\n".join(texts)) for name, texts in modules.items()}
 
     @property
     def wait(self) -> str:
@@ -84,7 +87,11 @@ class Renderer:
             "return at.result()",
         ]
         return "\n".join(
-            [f"@durable.workflow(name={workflow['id']!r})", f"{self.definition} {workflow['id']}(run, name):", *_indent(body)]
+            [
+                f"@durable.workflow(name={json.dumps(workflow['id'])})",
+                f"{self.definition} {workflow['id']}(run, name):",
+                *_indent(body),
+            ]
         )
 
     def body(self, ops: list[Op]) -> list[str]:
