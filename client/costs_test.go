@@ -22,6 +22,7 @@ import (
 // second client repeats the calls of the first and gets the recorded responses, so that the node's
 // work is not counted.
 func TestCosts(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	bubble(t, func(t *testing.T) {
 		cluster := fakecluster.Start(t, 1)
 		cluster.MultiplexRestores = true

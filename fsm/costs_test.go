@@ -20,6 +20,7 @@ import (
 // Claim: applying a save does not exceed the costs recorded in testdata: keys and bytes written to
 // the engine, allocations, and log bytes.
 func TestCosts(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	m := open(t, "state", fsm.Options{FS: vfs.NewMem()})
 	base := bytes.Repeat([]byte("0123456789abcdef"), 64)
 	changed := bytes.Clone(base)

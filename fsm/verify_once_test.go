@@ -20,6 +20,7 @@ import (
 // another version is never fully in memory.
 func TestView_VerifyRebuildsOnce(t *testing.T) {
 	testutil.Medium(t)
+	testutil.SkipUnderRace(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
 	state := make([]byte, 200*record.PartSize)

@@ -38,6 +38,7 @@ func (s *slow) Send(m *hawserv1.RestoreResponse) error {
 // only a few messages' worth of memory is allocated before the first send.
 func TestRestore_Memory(t *testing.T) {
 	testutil.Medium(t)
+	testutil.SkipUnderRace(t)
 	s, _ := start(t)
 	state := noise(2<<20, 1)
 	if _, err := saveParts(t, s, inParts("a", state, 0)); err != nil {

@@ -33,11 +33,11 @@ func Trial(t testing.TB) {
 	Long(t)
 }
 
-// SkipUnderRace marks a test that computes for seconds and starts no goroutine. The race detector
-// could only slow such a test down.
+// SkipUnderRace marks a test that measures allocations, which the race detector changes, or that
+// computes for seconds and starts no goroutine.
 func SkipUnderRace(t testing.TB) {
 	t.Helper()
 	if Race {
-		t.Skip("no concurrency for the race detector to check")
+		t.Skip("runs only without the race detector")
 	}
 }

@@ -28,6 +28,7 @@ import (
 // check that for a highly compressible state, the total allocation is smaller than the state.
 func TestJanitor_KeyframeMemory(t *testing.T) {
 	testutil.Medium(t)
+	testutil.SkipUnderRace(t)
 	m := newFake()
 	id := agentID("a")
 	m.states[id] = make([]byte, 64<<20)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: every handwritten source file has a copyright and licence header.
@@ -95,6 +96,7 @@ var (
 
 // Claim: every link between the repository's documents has an existing target.
 func TestHygiene_MarkdownLinks(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	t.Chdir(root)
 	for _, file := range tree(t, ".md") {
 		for _, match := range markdownLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, file), ""), -1) {
