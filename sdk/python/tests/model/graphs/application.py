@@ -87,8 +87,9 @@ class Application:
     def origins(self, request: Part) -> dict[str, dict[str, Any]]:
         """Describe the checkpoints from which a thread can run again, newest first. The values are their configs."""
         found: dict[str, dict[str, Any]] = {}
-        for state in self.graph.get_state_history(config_of(request)):
-            if state.next:
+        for age, state in enumerate(self.graph.get_state_history(config_of(request))):
+            # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of two runs.
+            if state.next and (age or state.metadata["source"] not in ("fork", "update")):
                 place = f"step {state.metadata['step']} before {sorted(state.next)}"
                 found.setdefault(f"{place} with {kit.texts(state.values.get('messages', []))}", state.config)
         return found

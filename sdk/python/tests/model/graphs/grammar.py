@@ -29,21 +29,21 @@ OPTIONAL = (
 # A plan enables a few features, which it draws with these weights.
 FEATURES = {
     "parallel": 3, "subgraph": 3, "loop": 1, "agent": 2, "ask": 3, "retry": 2, "outage": 2, "deploy": 1,
-    "compiled-breakpoint": 2, "request-breakpoint": 2, "regenerate": 2, "edit": 1, "durability": 1,
+    "compiled-breakpoint": 2, "request-breakpoint": 2, "regenerate": 2, "edit": 1, "durability": 1, "unusual-id": 1,
 }  # fmt: skip
 STREAM_FEATURES = {
-    "cache": 5,
-    "redact": 2,
+    "cache": 6,
+    "redact": 1,
     "rewrite": 1,
     "whisper": 1,
-    "unusual-id": 2,
+    "unusual-id": 3,
     "regenerate": 5,
     "parallel": 4,
-    "outage": 6,
+    "outage": 7,
 }
-FAULT_FEATURES = {"config": 5, "overlap": 5, "node": 2, "one-writer": 1, "compiled-breakpoint": 5, "request-breakpoint": 5}
+FAULT_FEATURES = {"config": 5, "overlap": 4, "node": 2, "one-writer": 1, "compiled-breakpoint": 5, "request-breakpoint": 6}
 UNUSUAL_IDS = ["team/7", "issue#12", "zoë", "50%", "a?b", "..", "ends in a space ", "user:1@example.com", "x" * 300, 7]
-CRASHES = ["kill", "kill", "kill", "pause", "pause", "drain", "drain"]
+CRASHES = ["kill", "kill", "kill", "pause", "pause", "drain"]
 
 
 def generate(rng: random.Random) -> Plan:
@@ -74,7 +74,9 @@ class _Generator:
         self._streams = rng.random() < 0.55
         self._has_faults = not self._streams or rng.random() < 0.25
         weights = FEATURES | (STREAM_FEATURES if self._streams else {}) | (FAULT_FEATURES if self._has_faults else {})
-        self._features = set(rng.choices(list(weights), list(weights.values()), k=rng.randint(2, 5)))
+        self._features = set(
+            rng.choices(list(weights), list(weights.values()), k=rng.randint(2, 5) if self._has_faults else rng.randint(1, 4))
+        )
 
     def _uses(self, feature: str, chance: float = 1) -> bool:
         return feature in self._features and self._rng.random() < chance
@@ -150,7 +152,7 @@ class _Generator:
         rng = self._rng
         yield self._request(plan, "message", topic=rng.choice(["ropes", "ropes", "ropes", "knots"]))
         may_stop = self._features & {"ask", "agent", "outage", "compiled-breakpoint", "request-breakpoint"}
-        for _ in range(rng.choice([0, 2, 3, 4]) if may_stop else 0):
+        for _ in range(rng.choice([0, 2, 2, 3, 3, 4]) if may_stop else 0):
             if self._uses("deploy", 0.2):
                 yield self._deploy(plan)
             if self._uses("edit", 0.2):
@@ -173,7 +175,7 @@ class _Generator:
             "context": {"user": "anna"},
             "configurable": rng.choice([{"tools": ["search"]}, {"budget": {"euros": 5}, "model": "small"}]),
             "metadata": rng.choice([{"trace": "t-1"}, {"model": "label"}]),
-            "recursion_limit": rng.choice([2, 50, 50]),
+            "recursion_limit": 50 if self._uses("parallel") else rng.choice([2, 50, 50]),  # a parallel node must not fail
         }
         if rng.random() < 0.3:
             request["configurable"] = {"model": "small", "attempts": 3}
@@ -184,7 +186,7 @@ class _Generator:
             request |= self._breakpoint(plan)
         parts = [part for part in walk(plan["graph"], into_parallel=False) if part["kind"] in ("node", "say")]
         if parts and self._uses("outage", 0.2 if kind == "continue" else 0.7):
-            request["outage"] = rng.choice(parts)["name"]
+            request["outage"] = parts[max(rng.randrange(len(parts)) for _ in range(2))]["name"]  # more often a late part
         if self._has_faults and rng.random() < (0.4 if kind == "continue" else 0.7):
             request["faults"] = self._faults(has_breakpoint=bool({"before", "after"} & {*plan, *request}))
         return request

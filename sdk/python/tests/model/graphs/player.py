@@ -33,7 +33,7 @@ MAX_TAKEOVERS = 3  # at one checkpoint, as the manual states
 OVERLAP_NUMBER = 100  # is added to an event's number for the request that overlaps the event
 # These waits, in seconds, only make an order of events likely. Every order is correct.
 PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
-REFERENCE_ERRORS = ("", "Outage", "GraphRecursionError", "InvalidUpdateError")  # an edit after parallel nodes is ambiguous
+MESSAGE_ERRORS = ("", "Outage", "GraphRecursionError")  # any other error of a new run is a mistake of the generator
 ENDS_SERVER = ("kill", "pause", "drain")
 # Facts for the checks of a stream, each with the facts of an event that imply it.
 STREAM_FACTS = {
@@ -63,6 +63,10 @@ class Player:
         self._facts: set[str] = set()
         self._target: Key | None = None  # the call at which the next fault happens
         self._held: Part | None = None
+        self._faults: list[Part] = []  # that have not happened yet
+        self._candidates: list[Part] = []  # the reference's calls from the last fault on
+        self._accepted: list[str] = []  # the messages that must survive an overlap
+        self._head_at_crash = 0
         self._floor = ""  # the newest checkpoint that was saved before a crash
 
     def play(self) -> None:
@@ -220,12 +224,14 @@ class Player:
             self._facts = self._facts_of(request, before)
         expected, actual = self._expected, self._actual
         expected.outcome = outcome_of(self._reference, request)
-        if expected.outcome["error"] not in REFERENCE_ERRORS:
+        if request["kind"] == "message" and expected.outcome["error"] not in MESSAGE_ERRORS:
             raise RuntimeError(f"the generated program is wrong:\n{expected.outcome['trace']}")
         if expected.outcome["error"]:
             self._facts.add("failed")
         stage.count(f"run ends with {expected.outcome['error'] or 'success'}")
         expected.view = self._reference.view(request)
+        if "parallel" in self._facts and (expected.view.questions or "answer-by-id" in self._facts):
+            self._facts.add("parallel-question")
         self._inject_faults()
         self._until("the run does not end", self._is_idle)
         if "interrupted" in self._facts:
@@ -240,7 +246,7 @@ class Player:
         outcome = self._requested.outcomes.get(request["number"])
         is_cut_short = outcome and "interrupted" in self._facts and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
         actual.outcome = None if is_cut_short else outcome
-        if self._is_declined(labels):
+        if self._is_declined(labels) or self._is_locked_out():
             self._retired.add(thread)
             return
         if "overlap" in self._facts:
@@ -287,6 +293,12 @@ class Player:
         self._stage.count("takeovers exhausted" if is_exhausted else "takeover declined")
         return True
 
+    def _is_locked_out(self) -> bool:
+        """Report whether the lock of a killed server has outlasted the wait of the request, as it can on a busy machine."""
+        outcome, has_killed = self._actual.outcome, any(server.is_killed for server in self._servers.values())
+        is_refused = bool(outcome and outcome["error"] == "ConcurrentRun" and not self._actual.calls)
+        return is_refused and has_killed and "writers" in self._plan
+
     # Faults
 
     def _inject_faults(self) -> None:
@@ -295,6 +307,9 @@ class Player:
         assert expected.outcome
         # A resumed run counts its steps from zero, so a run that reaches its recursion limit has no reference.
         faults = [] if expected.outcome["error"] == "GraphRecursionError" else list(request.get("faults", []))
+        has_renamed = any(event.get("change") == "rename" for event in self._plan["events"][: request["number"]])
+        if has_renamed and request["kind"] != "message":  # a takeover skips a thread whose next node is not in its graph
+            faults = []
         if request.get("durability") == "exit":  # such a run saves nothing that could survive a crash
             faults = [fault for fault in faults if fault["kind"] in ("drain", "kill-node", "pause-node")]
         self._candidates = sorted(expected.calls, key=lambda call: (call["checkpoint"], call["task"]))
@@ -370,14 +385,11 @@ class Player:
 
     def _end_server(self, kind: str, call: Part) -> None:
         """Kill, pause or drain the server, and start its successor."""
-        server, view = self._server, self._expected.view
-        assert view
+        server = self._server
         with self._stage.lock:
             self._facts |= {kind, "interrupted"}
             if call["type"] == "breakpoint":
                 self._facts = self._facts - {"request-breakpoint"} | {"reached"}
-            if view.questions and "parallel" in self._facts:
-                self._facts.add("parallel-question")
             if self._request.get("durability") != "exit":
                 self._floor = call.get("checkpoint", self._floor)
             if kind == "pause":
@@ -388,7 +400,10 @@ class Player:
             self._release()
             self._until(f"{server.name} does not exit", lambda: server.code is not None)
         else:
-            server.kill() if kind == "kill" else server.signal(signal.SIGSTOP)
+            if kind == "kill":
+                server.kill()
+            else:
+                server.signal(signal.SIGSTOP)
             self._release()
         self._head_at_crash = self._head()
         self._aim()
