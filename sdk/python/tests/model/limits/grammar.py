@@ -133,7 +133,7 @@ class _Grammar:
         if kind in ("deploy", "rollback"):
             return event | ({"overlap": True} if self.maybe("overlap") else {})
         return event | {
-            "worker": {"threads": rng.choice([1, 1, 1, 2, 2, 4, 8])},
+            "worker": {"threads": rng.choice([1, 1, 1, 2, 2, 4, 8]) + 2 * ("cancel" in self.on)},  # a cancel frees no thread
             "advance": {"hours": rng.choice([1, 1, 2, 4])},
             "outage": {"how": rng.choice(["kill", "pause"]), "long": rng.random() < 0.5},
             "retry": rng.choice([{"pick": rng.randrange(8)}, {"prefix": True}]),
