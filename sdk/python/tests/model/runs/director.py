@@ -201,13 +201,11 @@ class Director:
                 run.inbox.remove(message)
 
     def questions(self) -> list[tuple[Run, str]]:
+        """Return the questions that can be answered at once. One that the code no longer reaches may be withdrawn."""
         self.statuses |= {run.name: durable.status(run.id, hawser=self.hawser) for run in self.in_state("waiting")}
-        return [
-            (run, text)
-            for run in self.in_state("waiting")
-            if not (status := self.statuses[run.name]).owner
-            for text in status.questions
-        ]
+        asking = [run for run in self.in_state("waiting") if not self.statuses[run.name].owner]
+        found = [(run, text) for run in asking for text in self.statuses[run.name].questions]
+        return [(run, text) for run, text in found if text[:-1] not in run.ops() or text[:-1] in run.executions[-1].reached]
 
     def answer(self, event: Event) -> None:
         for run, text in _pick(event, self.questions()):

@@ -111,22 +111,17 @@ class Observer:
         return run.has_crossed or (len(run.executions) > 1 and any("pool" in op for op in run.pending()))
 
     def _compare_questions(self, run: Run, status: RunStatus) -> Violation | None:
-        ops, due = run.ops(run.executions[-1].version), None
+        """Check the questions of a run that has left its worker. It must wait for one that its code has reached."""
         for text in status.questions:
-            name = text.removesuffix("?")
-            if name in run.ops():
-                record = run.records[name]
-                if (
-                    name not in ops
-                    or record.answers
-                    or record.outcomes
-                    or self.reference.now >= self.reference.deadline(run, ops[name])
-                ):
-                    due = run.violation(Invariant.QUESTIONS, "stale", f"{text} is still open", [run.ops()[name]])
-                self._confirm(run, [name])
-            elif not self.is_expected(run, text):
+            if text.removesuffix("?") not in run.ops() and not self.is_expected(run, text):
                 raise run.violation(Invariant.QUESTIONS, "needless", f"it asks: {text}", run.pending())
-        return due
+        own = [run.ops()[text[:-1]] for text in status.questions if text[:-1] in run.ops()]
+        reached = [op for op in own if op["id"] in run.executions[-1].reached]
+        self._confirm(run, [op["id"] for op in reached])
+        stale = [op for op in reached if not self.reference.is_blocked(run, op)]
+        if stale or (not reached and len(own) == len(status.questions)):
+            return run.violation(Invariant.QUESTIONS, "stale", f"{(stale or own)[0]['id']} is still open", stale or own)
+        return None
 
     def is_expected(self, run: Run, question: str) -> bool:
         """Report whether the rules allow a question that is not the program's own."""
