@@ -22,6 +22,7 @@ from model.clients import POOL, send
 from model.runs.probe import Declined, Probe
 
 BLOCK = 2.0  # seconds for which the host "blocking" blocks its loop
+LINGER = 0.3  # seconds for which a database stays in use after its call, so that other steps can begin to block
 SLICE, SLICES = 0.6, 8  # the host "slices" blocks its loop this long and this often, and yields in between
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
 
@@ -99,6 +100,7 @@ client = host(_request)
 async def sqlite(at: Probe, op: str) -> Any:
     with contextlib.closing(sqlite3.connect(":memory:")) as database:
         response = await _request(at, op)
+        await asyncio.sleep(LINGER)
         database.execute("select 1")
     return response
 
@@ -112,6 +114,7 @@ async def sqlalchemy(at: Probe, op: str) -> Any:
 
     def world() -> None:  # runs inside the query, on the driver's thread
         responses.append(send(at.message("call", op)))
+        time.sleep(LINGER)
 
     event.listen(engine.sync_engine, "connect", lambda connection, _: connection.create_function("world", 0, world))
     async with engine.connect() as database:
