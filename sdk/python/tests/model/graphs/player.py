@@ -28,7 +28,7 @@ from model.invariants import Invariant, Violation
 from model.plans import Plan
 from model.stage import Stage
 
-SHORT_TTL, LONG_TTL = 1, 3  # seconds; the short TTL is for servers that may crash
+SHORT_TTL, LONG_TTL = 1, 3  # seconds; the short TTL is for servers whose lease a later fault may end
 MAX_TAKEOVERS = 3  # at one checkpoint, as the manual states
 OVERLAP_NUMBER = 100  # is added to an event's number for the request that overlaps the event
 # These waits, in seconds, only make an order of events likely. Every order is correct.
@@ -144,10 +144,11 @@ class Player:
     def _start(self, *, takes_over: bool = True) -> Server:
         plan, node, server = self._plan, self._stage.node, self._spares.pop(0)
         later = [
-            fault["kind"] for event in plan["events"][max(self._request["number"] - 1, 0) :] for fault in event.get("faults", [])
+            *self._faults,
+            *(fault for event in plan["events"][self._request["number"] :] for fault in event.get("faults", [])),
         ]
         options = {key: plan[key] for key in ("stream", "writers") if key in plan}
-        options["ttl"] = SHORT_TTL if {"kill", "pause"} & set(later) else LONG_TTL
+        options["ttl"] = SHORT_TTL if any(fault["kind"] in ("kill", "pause", "pause-node") for fault in later) else LONG_TTL
         settings = {"url": node.url, "clock": str(node.offset_file), "path": str(self._path), "async": "async" in plan}
         with self._stage.lock:
             self._server = server if takes_over else self._server
