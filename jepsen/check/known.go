@@ -50,7 +50,7 @@ func Excuse(verdicts []Verdict, list known.List) {
 				v.Known = Known{}
 			}
 			v.Known[name] += c.Count
-			v.Violations = slices.Delete(v.Violations, c.Example, c.Example+1)
+			v.Violations = slices.Delete(slices.Clone(v.Violations), c.Example, c.Example+1)
 			removed++
 		}
 		v.Classes = left
