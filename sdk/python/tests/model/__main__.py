@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import argparse
 import collections
-import dataclasses
 import functools
 import itertools
 import os
@@ -23,15 +22,18 @@ from model import cases, known, plans
 from model.plans import Plan
 from model.player import HARNESS_ERROR, Result, play_all
 from model.shrink import shrink
+from model.stage import CPUS
 
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m model", description="Play generated plans against real workers and nodes.")
     parser.add_argument("what", nargs="*", help=f"subjects ({', '.join(plans.SUBJECTS)}), SUBJECT:SEED, or files of cases")
     parser.add_argument("--seed", type=int, default=os.environ.get("TEST_SEED") or random.randrange(1 << 28), help="the first seed")
-    parser.add_argument("--plans", type=int, default=1, help="the number of plans for each share of a subject")
+    parser.add_argument(
+        "--plans", type=int, default=1, help="the number of plans of one subject; with several, multiplied by their shares"
+    )
     parser.add_argument("--minutes", type=float, default=0, help="start new plans for this long, instead of --plans")
-    parser.add_argument("--jobs", type=int, default=3 * (os.cpu_count() or 1), help="the number of plans at a time")
+    parser.add_argument("--jobs", type=int, default=min(3 * CPUS, 12), help="the number of plans at a time")
     parser.add_argument("--shrink", type=float, default=0, metavar="SECONDS", help="shrink each kind of failure for this long")
     parser.add_argument("--out", type=pathlib.Path, help="write a case for each kind of failure, also known ones, to this folder")
     parser.add_argument("--verbose", action="store_true", help="print a line for each plan")
@@ -81,7 +83,8 @@ def report(label: str, failure: Result, options: argparse.Namespace) -> None:
         print(f"shrinking {label} for at most {options.shrink:g} s")
         play = functools.partial(play_all, parallel=options.jobs, expected=failure.check)
         smallest = shrink(failure, getattr(plans.subject(subject), "OPTIONAL", ()), play, options.shrink)
-        failure = dataclasses.replace(smallest, logs=failure.logs)
+        [(_, again)] = play_all([(label, smallest.plan)], 1)  # with the full timeouts, in case it was only slow
+        failure = again if (again.check, again.known) == (failure.check, failure.known) else failure
     name = failure.known or f"{subject}_{failure.check}_{label.rpartition(':')[2]}".replace("/", "_")
     path = (options.out or pathlib.Path(failure.logs or tempfile.mkdtemp(prefix="hawser-model-"))) / f"{name[:100]}.txt"
     path.parent.mkdir(parents=True, exist_ok=True)

@@ -28,7 +28,7 @@ from model.stage import Stage
 
 T = TypeVar("T")
 
-MAX_SECONDS = 1200  # for one plan; each of its waits has a shorter timeout
+MAX_SECONDS = 900  # for one plan; each of its waits has a shorter timeout
 HARNESS_ERROR = "harness/error"
 
 
@@ -62,7 +62,9 @@ def play_all(jobs: Iterable[tuple[T, Plan]], parallel: int, expected: str = "") 
                 running[reader] = label, plan, process
             if not running:
                 return
-            ready: Any = multiprocessing.connection.wait(running)[0]
+            ready: Any = next(iter(multiprocessing.connection.wait(running, MAX_SECONDS + 300)), None)
+            if ready is None:
+                raise TimeoutError(f"these plans neither end nor stop: {[label for label, _, _ in running.values()]}")
             label, plan, process = running.pop(ready)
             with ready:
                 try:
@@ -87,9 +89,13 @@ class _Stopped(BaseException):
     """The parent no longer needs the result."""
 
 
+class _Overdue(BaseException):
+    """The plan has taken too long. The product's retries would catch an ordinary exception."""
+
+
 def _child(plan: Plan, failures: list[known.Failure], expected: str, pipe: Connection) -> None:
     def interrupt(number: int, _: object) -> None:
-        raise _Stopped if number == signal.SIGTERM else TimeoutError(f"the plan has not ended within {MAX_SECONDS} s")
+        raise _Stopped if number == signal.SIGTERM else _Overdue(f"the plan has not ended within {MAX_SECONDS} s")
 
     def is_expected(violation: Violation) -> bool:
         return bool(expected or known.match(failures, plan["subject"], violation))
@@ -109,7 +115,7 @@ def _child(plan: Plan, failures: list[known.Failure], expected: str, pipe: Conne
         result = Result(plan, violation.check, str(violation), violation.facts, known.match(failures, plan["subject"], violation))
     except (plans.Invalid, _Stopped):
         result.is_invalid = True
-    except Exception:
+    except (Exception, _Overdue):
         result = Result(plan, HARNESS_ERROR, traceback.format_exc())
     result.trace, result.counts = stage.trace.copy(), stage.counts.copy()
     stage.close()

@@ -28,6 +28,8 @@ NEW_FAILURE_FACTOR = 6  # a wait lasts this many times longer before it counts a
 MAX_SLOWDOWN = 8  # a wait lasts at most this many times longer on a busy machine
 POLL = 0.03  # seconds
 
+CPUS = len(os.sched_getaffinity(0))
+
 _IMPORT_PATH = os.pathsep.join(str(pathlib.Path(file).resolve().parents[1]) for file in (hawserdb.__file__, __file__))
 
 
@@ -118,8 +120,5 @@ class Stage:
 
 def _slowdown() -> float:
     """Return the number of runnable threads per CPU, and at least 1."""
-    try:
-        runnable = int(pathlib.Path("/proc/loadavg").read_text().split()[3].split("/")[0])
-    except OSError:
-        runnable = round(os.getloadavg()[0])
-    return min(max(runnable / (os.cpu_count() or 1), 1), MAX_SLOWDOWN)
+    runnable = int(pathlib.Path("/proc/loadavg").read_text().split()[3].split("/")[0])
+    return min(max(runnable / CPUS, 1), MAX_SLOWDOWN)

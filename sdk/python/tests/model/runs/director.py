@@ -12,6 +12,8 @@ import itertools
 import math
 import pathlib
 import re
+import signal
+import threading
 import time
 from collections.abc import Sequence
 from typing import Any, TypeVar
@@ -33,6 +35,7 @@ PREFIX = "shop"
 SHORT_TTL, LONG_TTL = 2, 120  # seconds; only a plan with a crash needs claims that expire soon
 CRASHES = {"kill", "pause", "kill-node", "pause-node", "restore"}
 QUIET, MAX_QUIET_WAITS = 0.02, 200  # seconds without a report after which the statuses are read
+STREAM_TIMEOUT = 120  # seconds
 MAX_FINAL_ROUNDS = 200
 
 
@@ -48,6 +51,10 @@ def play(plan: Plan, stage: Stage) -> None:
 
 def _is_crash(event: Event) -> bool:
     return event["kind"] in CRASHES or event.get("stop") == "kill"
+
+
+def _exited(worker: Process) -> Violation:
+    return Violation(Invariant.PROGRESS, "worker-exited", f"a worker exited with {worker.code}: {worker.output()[-2000:]}")
 
 
 def _pick(event: Event, items: Sequence[T]) -> list[T]:
@@ -85,9 +92,10 @@ class Director:
         kind = event["kind"]
         if _is_crash(event) and any(run.events & CRASHES for run in self.in_state("open")):
             if kind != "deploy":  # workers execute runs that have crashed twice one at a time, and held calls would stall that
+                self.note("skipped", kind)
                 return
             event = {**event, "stop": "terminate"}
-        if kind not in ("release", "kill", "pause", "kill-node", "pause-node") and self.workers:
+        if kind not in ("release", "kill", "kill-node", "pause-node") and self.workers:
             self.settle()
         getattr(self, kind.replace("-", "_"))(event)
 
@@ -114,9 +122,7 @@ class Director:
         """Return the first difference between the runs and the reference."""
         for worker in self.workers:
             if not worker.is_alive:
-                raise Violation(
-                    Invariant.PROGRESS, "worker-exited", f"a worker exited with {worker.code}: {worker.output()[-2000:]}"
-                )
+                raise _exited(worker)
         with self.stage.lock:
             for _ in range(MAX_QUIET_WAITS):  # reading the statuses costs CPU time, so let the reports end first
                 if not self.stage.lock.wait(QUIET):
@@ -146,7 +152,8 @@ class Director:
 
     def feed(self, event: Event, root: Run | None = None) -> bool:
         """Give a run or its children one thing that they wait for, and report whether there was any."""
-        runs = [run for run in self.runs() if not root or run in self.reference.tree(root)]
+        with self.stage.lock:
+            runs = [run for run in self.runs() if not root or run in self.reference.tree(root)]
         sleeping = [run for run in self.in_state("sleeping") if run in runs]
         receivers = [run for run in sleeping if any(op["kind"] == "receive" for op in run.pending())]
         if held := [each for each in self.held() if not root or each[0] in runs]:
@@ -356,8 +363,14 @@ class Director:
                 self.release_calls([each for each in self.held() if each[2].pid == worker.pid], is_draining=True)
             return Violation(Invariant.PROGRESS, "no-exit", "a worker does not exit after SIGTERM") if worker.is_alive else None
 
+        with self.stage.lock:  # an error that the worker has not recorded yet may count as caused by the shutdown
+            for record in [record for run in self.reference.runs.values() for record in run.records.values()]:
+                for call in record.calls:
+                    call.is_interrupted |= call.pid == worker.pid and bool(call.failure) and not record.outcomes
         worker.terminate()
         self.stage.until(running, extra=self.extra + 3 * self.block_seconds)
+        if worker.code not in (0, -signal.SIGTERM):  # a worker that is still starting has no handler
+            raise _exited(worker)
 
     def kill(self, event: Event) -> None:
         for worker in _pick(event, self.workers):
@@ -378,6 +391,7 @@ class Director:
             self.start_workers()
             self.settle()
             self.note("resume", worker.log.stem)
+            self.observer.resumed.add(worker.pid)
             worker.resume()
             self.workers.append(worker)
 
@@ -445,7 +459,13 @@ class Director:
         if not receipts or not is_recent:  # streams expire, and an archive has none
             return
         steps = collections.defaultdict(list)
-        for event in self.hawser.agent(f"runs/{run.id}").follow_stream():
+        reader = self.hawser.agent(f"runs/{run.id}").follow_stream()
+        (timer := threading.Timer(STREAM_TIMEOUT, reader.close)).start()
+        events = list(reader)
+        timer.cancel()
+        if not events or events[-1].type != "end":
+            raise run.violation(Invariant.STREAMS, "endless", "it is done, but its stream does not end", [])
+        for event in events:
             if event.type == "chunk":
                 steps[event.step].append(event.value)
             elif event.type == "reset":

@@ -130,9 +130,8 @@ async def heartbeat(at: Probe, op: str) -> Any:
     async def beat() -> None:
         while True:
             deadline = time.monotonic() + 1
-            timer = asyncio.ensure_future(asyncio.sleep(1))
             try:
-                await timer
+                await asyncio.sleep(1)
             finally:
                 if (late := sum(start > deadline for start in _slices)) > MAX_LATE_SLICES:
                     send(at.message("broken", op, check="late-timer", text=f"a timer was not served in {late} turns of the loop"))

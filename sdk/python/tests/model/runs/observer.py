@@ -11,6 +11,7 @@ import re
 import time
 from typing import Any
 
+from hawserdb import durable
 from hawserdb.durable import RunStatus
 from model.invariants import Invariant, Violation
 from model.runs.reference import Call, Execution, Reference, Run
@@ -25,6 +26,8 @@ class Observer:
         self.stage, self.reference, self.threads = stage, reference, threads
         self.receipts = itertools.count(1)
         self.gone: set[int] = set()  # the processes whose reports no longer count
+        self.resumed: set[int] = set()  # the processes that were paused, and may begin a run that they have lost
+        self._ignored: set[str] = set()  # such executions
         stage.listen(self.handle)
 
     def handle(self, message: dict[str, Any]) -> Any:
@@ -32,6 +35,10 @@ class Observer:
         reference, kind = self.reference, message["kind"]
         if message["pid"] in self.gone:
             self.stage.hold(lambda: False)
+        if kind == "begin" and message["pid"] in self.resumed and not self._is_owner(message):
+            self._ignored.add(message["execution"])
+        if message["execution"] in self._ignored:
+            return {"receipt": "ignored", "failure": None}
         reference.changes += 1
         run = reference.runs[message["run"]]
         if kind == "begin":
@@ -63,6 +70,13 @@ class Observer:
             self.stage.lock.wait_for(lambda: False, max(end - time.monotonic(), 0))
             return {"receipt": call.receipt, "failure": call.failure}
         return None
+
+    def _is_owner(self, message: dict[str, Any]) -> bool:
+        self.stage.lock.release()
+        try:
+            return f"-{message['pid']}-" in durable.status(message["id"], hawser=self.stage.hawser).owner
+        finally:
+            self.stage.lock.acquire()
 
     def compare(self, run: Run, status: RunStatus | None) -> Violation | None:
         """Return what a run has yet to do before it waits for the next event. Raise if it has done something wrong."""

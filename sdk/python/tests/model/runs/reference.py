@@ -243,7 +243,9 @@ class Reference:
             "child": lambda: [] if not self.has_ended(self.runs[child]) else ["error" if self.runs[child].culprit else child],
             "race": lambda: [member["id"] for member in op["body"] if run.records[member["id"]].outcomes],
             "fork": lambda: [[0, 1, 4, 9]],
-        }.get(kind, lambda: [None])()
+            "sleep": lambda: [None],
+            "connect": lambda: [None],
+        }[kind]()
         if outcome not in allowed:
             invariant, check = (Invariant.MESSAGES, "order") if kind == "receive" else (Invariant.IDENTITY, "foreign")
             raise run.violation(invariant, check, f"{op['id']} got {outcome!r}; its own outcomes are {allowed}", [op])
