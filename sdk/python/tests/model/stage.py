@@ -43,6 +43,8 @@ class Stage:
         self.processes: list[Process] = []
         self._resources = contextlib.ExitStack()
         self._world = World()
+        self.port = self._world.server_address[1]
+        """The world's port, which programs read from $WORLD."""
         self.lock = self._world.lock
         """Guards the state that a handler shares with the plan. Never call the node while you hold it."""
         self.hold = self._world.hold
@@ -68,7 +70,7 @@ class Stage:
 
     def start(self, name: str, command: Sequence[object], cwd: str = ".", env: Mapping[str, str] | None = None) -> Process:
         """Start a process in a folder of the plan's sources. It gets the node's URL, unless ``env`` has another one."""
-        variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self._world.server_address[1])}
+        variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self.port)}
         if "HAWSER_URL" not in (env or {}):
             variables |= {"HAWSER_URL": self.node.url, "CLOCK_OFFSET": str(self.node.offset_file)}
         self.processes.append(Process(command, self.folder / cwd, variables | dict(env or {}), self.folder / f"{name}.log"))

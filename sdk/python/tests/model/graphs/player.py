@@ -71,7 +71,7 @@ class Player:
 
     def play(self) -> None:
         stage, events = self._stage, self._plan["events"]
-        os.environ["WORLD"] = str(stage._world.server_address[1])
+        os.environ["WORLD"] = str(stage.port)
         stage.listen(self._handle)
         try:
             with stage.lock:  # the handler must know a server before its first message

@@ -202,8 +202,11 @@ class Director:
         with self.stage.lock:
             run.inbox.append(message)
         try:
-            durable.send(run.id, message[0], hawser=self.hawser)
-        except hawserdb.Invalid:  # the run has just ended
+            with hawserdb.Hawser(self.stage.node.url, timeout=120) as sender:  # the subject served tests lasting senders
+                durable.send(run.id, message[0], hawser=sender)
+        except hawserdb.Invalid as error:
+            if durable.status(run.id, hawser=self.hawser).state not in ("done", "cancelled"):
+                raise run.violation(Invariant.MESSAGES, "refused", str(error), []) from None
             with self.stage.lock:
                 run.inbox.remove(message)
 
