@@ -69,12 +69,15 @@ func (n *Node) TestClock() func() time.Time {
 
 // openTestClock replaces the node's wall clock with a test clock, if the configuration asks for one.
 func (n *Node) openTestClock() error {
+	c := &testClock{path: filepath.Join(n.dir.Path(), testClockFile), jumped: make(chan struct{})}
+	text, err := disk.ReadFile(n.dir.FS(), c.path)
 	if !n.cfg.Tuning.TestClock {
+		if err == nil {
+			return fmt.Errorf("test clock: %s belongs to a node with a test clock, so its time may be far ahead; use another data directory", n.dir.Path())
+		}
 		return nil
 	}
-	c := &testClock{path: filepath.Join(n.dir.Path(), testClockFile), jumped: make(chan struct{})}
 	n.testClock, n.cfg.Tuning.Wall = c, c
-	text, err := disk.ReadFile(n.dir.FS(), c.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if !n.dir.Node().State().ClusterID.IsZero() {
 			return fmt.Errorf("test clock: %s holds a cluster that was created without a test clock; use \"hawser dev --test-clock\"", n.dir.Path())

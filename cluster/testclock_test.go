@@ -157,6 +157,19 @@ func TestTestClock_RefusedByOtherNodes(t *testing.T) {
 	})
 }
 
+// Claim: the data directory of a node with a test clock cannot start as an ordinary node.
+func TestTestClock_DirectoryNeedsTheClock(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, withTestClock)
+		c.Stop(0)
+		cfg := c.Config(0)
+		cfg.Tuning.TestClock = false
+		if _, err := cluster.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "belongs to a node with a test clock") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 // Claim: a test clock requires a single node on loopback.
 func TestTestClock_RequiresOneLocalNode(t *testing.T) {
 	for name, change := range map[string]func(*cluster.Config){
