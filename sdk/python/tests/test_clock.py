@@ -333,6 +333,16 @@ def test_a_run_without_a_worker_and_with_a_wrong_clock_follows_the_cluster(db, t
     assert result.result(TIMEOUT) == "yes"
 
 
+def test_a_client_warns_once_about_different_clocks_and_saves_by_its_own(db, true_time, caplog):
+    agent = db.agent("chat/skewed")
+    for _ in range(2):
+        with agent.claim():
+            pass
+    assert caplog.text.count("so check both clocks") == 1
+    version = agent.save(1, wake=("chat", datetime.timedelta(days=1)), overwrite=True)
+    assert DAY - SLACK < int(version.labels["hawser.wake"]) / 1000 - time.time() < DAY + 1
+
+
 def test_the_estimate_stays_within_the_bounds_of_each_report(hawser):
     clock, host = ClusterClock(hawser._transport), time.time()
     clock.observe(1000 * (host - HOUR), now() - 2 * HOUR)  # the slow response does not contradict the host's clock

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import math
 import os
 import sys
@@ -23,6 +24,9 @@ TEST_CLOCK = "Test-Clock"  # the response header of a node with a test clock: it
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
 READ_TIMEOUT = 5.0  # seconds for one read of a test clock
 POLL = 0.2  # seconds between two reads of a test clock during a wait
+MAX_SKEW = 60.0  # seconds by which the clocks may differ without a warning
+
+log = logging.getLogger("hawserdb")
 
 if sys.platform == "linux":
     CLOCK = time.CLOCK_BOOTTIME
@@ -60,6 +64,7 @@ class ClusterClock:
         self._transport = weakref.ref(transport)  # the transport owns the clock
         self._estimate: tuple[float, float] | None = None  # the cluster's time minus now(), and when a report last raised it
         self._poll_at = -math.inf
+        self._is_skewed = False
 
     def __call__(self) -> float:
         """Return the estimate."""
@@ -81,6 +86,14 @@ class ClusterClock:
             elif raised_at <= since:  # otherwise this report may be from before a jump that another report has shown
                 offset = min(offset, time_ms / 1000 + RESOLUTION - since)
             self._estimate = offset, raised_at
+            skew = offset + local - time.time()
+            was_skewed, self._is_skewed = self._is_skewed, abs(skew) > MAX_SKEW and not self.is_test
+        if self._is_skewed and not was_skewed:
+            log.warning(
+                "the cluster's time is %.0f s %s this host's clock; deadlines follow the cluster's time, so check both clocks",
+                abs(skew),
+                "ahead of" if skew > 0 else "behind",
+            )
 
     def observe_header(self, value: str | None, since: float) -> None:
         """Handle the header Test-Clock of a node's successful response. ``value`` is None if the header is missing."""

@@ -13,6 +13,7 @@ import json
 import logging
 import math
 import secrets
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, overload
@@ -151,7 +152,9 @@ class Agent:
         """
         data, content_type = self._cache.encode(state)
         if wake is not None:
-            labels = {**(labels or {}), **wake_labels(self.name, wake, self._db._clock.read)}
+            # Only claims refresh the estimate of the cluster's time, so an ordinary client's estimate may be old.
+            clock = self._db._clock.read if self._db._clock.is_test else time.time
+            labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
         return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
 
