@@ -104,13 +104,14 @@ type clock struct {
 	// offset is the offset of the cluster's clock from bootNow, or 0 before the first response.
 	offset time.Duration // guarded by mu
 	// updated is the value of monotonicNow when a leader's response last set offset. term is the
-	// term of that leader.
+	// term of that leader, and second is the Unix time in that response.
 	updated time.Duration // guarded by mu
 	term    uint64        // guarded by mu
+	second  int64         // guarded by mu
 }
 
 // clockSyncInterval is the minimum interval between updates from the same leader. Each update calls
-// bootNow, which is a system call.
+// bootNow, which is a system call. A jump of a test clock causes an update at once.
 const clockSyncInterval = 20 * time.Millisecond
 
 // update updates the estimate from a response header.
@@ -122,7 +123,7 @@ func (c *clock) update(h *hawserv1.Header) {
 	now := monotonicNow()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.term == h.GetTerm() && c.term != 0 && now-c.updated < clockSyncInterval {
+	if c.term == h.GetTerm() && c.term != 0 && now-c.updated < clockSyncInterval && t.GetSeconds() <= c.second+1 {
 		return
 	}
 	ahead := time.Duration(t.AsTime().UnixNano()) - bootNow()
@@ -130,7 +131,7 @@ func (c *clock) update(h *hawserv1.Header) {
 		c.offset = max(c.offset, ahead)
 		return
 	}
-	c.offset, c.updated, c.term = ahead, now, h.GetTerm()
+	c.offset, c.updated, c.term, c.second = ahead, now, h.GetTerm(), t.GetSeconds()
 }
 
 // now returns the cluster time, or the zero time before the first response.

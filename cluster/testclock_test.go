@@ -157,6 +157,25 @@ func TestTestClock_RefusedByOtherNodes(t *testing.T) {
 	})
 }
 
+// Claim: a client can open a session directly after an advance, although it has just heard the
+// earlier time.
+func TestTestClock_OpenSession(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, withTestClock)
+		sender := c.Client()
+		for day := range byte(3) {
+			time.Sleep(time.Second)
+			if err := sender.OpenSession(t.Context(), hawser.SessionID{1, day}); err != nil {
+				t.Fatal(err)
+			}
+			advanceTo(t, c, testDay, time.Duration(day+1)*testDay)
+			if err := sender.OpenSession(t.Context(), hawser.SessionID{2, day}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 // Claim: the data directory of a node with a test clock cannot start as an ordinary node.
 func TestTestClock_DirectoryNeedsTheClock(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
