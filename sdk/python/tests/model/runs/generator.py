@@ -12,11 +12,11 @@ from typing import Any
 
 from model.plans import Plan
 from model.runs import programs
+from model.runs.hosts import BLOCKERS
 from model.runs.programs import Op
 
 KINDS = {"sleep": 4, "receive": 6, "ask": 3, "child": 4, "gather": 5, "race": 3, "pool": 3, "connect": 3, "fork": 1}
-HOSTS = ["client", "sqlite", "sqlalchemy", "heartbeat", "subprocess"]
-BLOCKERS = ["blocking", "slices"]
+HOSTS = ["sqlite", "sqlalchemy", "heartbeat", "subprocess"]
 HOMES, NAMES = ["stock", "fraud", "billing"], ["check", "charge", "fetch", "notify", "reserve", "ship", "audit", "rank"]
 EDITS = {
     "step": ["add", "add", "add", "remove", "remove", "swap", "rename", "rekey", "argument", "move"],
@@ -64,9 +64,10 @@ class Generator:
         self.kinds |= dict.fromkeys(focus, 10)
         self.hosts = [None]
         if has(0.1, hosts=1):
-            self.hosts = [*features.sample(HOSTS, 2), *features.sample(BLOCKERS, 1 if has(0.8) else 0)]
+            self.hosts = [*features.sample(HOSTS, 2), *(features.choices(BLOCKERS, [3, 2]) if has(0.85) else ["client"])]
         self.styles = features.sample(STYLES, features.randint(1, 2))
         self.names = features.sample(NAMES, features.choice([2, len(NAMES), len(NAMES)]))
+        self.timeouts = features.choice([0.2, 0.9])  # how often a first wait gets no message
         self.failures = 0.4 * has(0.2, failures=1)
         self.once, self.stream = 0.3 * has(0.2, failures=0.4), 0.5 * has(0.2)
         self.edits = features.choice([1, 1, 2, 3]) * has(0.15, deploys=1)
@@ -168,7 +169,7 @@ class Generator:
         event: dict[str, Any] = {"kind": kind}
         if kind == "start":
             event["workflow"] = self.rng.choice(workflows)["id"]
-            event["events"] = [{"kind": "feed", **self.some(timeout=0.4)} for _ in range(self.rng.randint(0, 4))]
+            event["events"] = [{"kind": "feed", **self.some(timeout=self.timeouts)} for _ in range(self.rng.randint(0, 4))]
         elif kind in ("outage", "deploy"):
             stop = self.rng.choice(["terminate", "terminate", "kill", *([None] if kind == "deploy" else [])])
             count = self.rng.randint(kind == "outage", 3) if stop and any(inputs.values()) else 0

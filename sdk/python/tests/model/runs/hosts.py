@@ -24,6 +24,7 @@ from model.runs.probe import Declined, Probe
 BLOCK = 2.0  # seconds for which the host "blocking" blocks its loop
 LINGER = 0.3  # seconds for which a database stays in use after its call, so that other steps can begin to block
 SLICE, SLICES = 0.6, 8  # the host "slices" blocks its loop this long and this often, and yields in between
+BLOCKERS, MAX_BLOCK = ["blocking", "slices"], SLICE * SLICES
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
 
 _numbers = 0  # the last number that a coroutine has taken

@@ -1,0 +1,51 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks the result and the stream of a finished run."""
+
+from __future__ import annotations
+
+import collections
+import re
+import threading
+
+from hawserdb import durable
+from model.invariants import Invariant
+from model.runs.reference import Run
+from model.runs.session import Session
+
+STREAM_TIMEOUT = 120  # seconds
+
+
+def check_result(session: Session, run: Run) -> None:
+    result, expected = durable.result(run.id, timeout=60, hawser=session.hawser), run.executions[-1].seen
+    wrong = {name: value for name, value in result["outcomes"].items() if run.records[name].outcomes != [value]}
+    losers = {member["id"] for op in run.ops().values() if op["kind"] == "race" for member in op["body"]}
+    if wrong or result["run"] != run.name or expected - losers - result["outcomes"].keys():
+        raise run.violation(Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}", [])
+
+
+def check_stream(session: Session, run: Run) -> None:
+    """Check that after the resets a reader has exactly the text of each step's recorded call."""
+    calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
+    receipts = {name: call.receipt for name, call in calls if run.records[name].outcomes == [call.receipt]}
+    is_recent = all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
+    if not receipts or not is_recent:  # streams expire, and an archive has none
+        return
+    steps = collections.defaultdict(list)
+    reader = session.hawser.agent(f"runs/{run.id}").follow_stream()
+    (timer := threading.Timer(STREAM_TIMEOUT, reader.close)).start()
+    events = list(reader)
+    timer.cancel()
+    if not events or events[-1].type != "end":
+        raise run.violation(Invariant.STREAMS, "endless", "it is done, but its stream does not end", [])
+    for event in events:
+        if event.type == "chunk":
+            steps[event.step].append(event.value)
+        elif event.type == "reset":
+            steps.pop(event.step, None)
+    for name, receipt in receipts.items():
+        shown = [value for values in steps.values() for value in values if re.match(rf"{name}[ #]", value)]
+        if shown != [f"{name} begins", receipt]:
+            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {receipt}", [run.ops()[name]])
+    session.stage.count("streams")
