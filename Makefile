@@ -95,7 +95,7 @@ fmt: $(LINT) ## format the code (gofumpt, gci)
 python: ## check and test the Python package
 	bash .ci/python '$(PYTHON_DIR)'
 
-model: ## play generated plans against real workers, PLANS of each subject, or for MINUTES
+model: ## play generated plans against real workers: those of this commit, or for MINUTES
 	bash .ci/model '$(PYTHON_DIR)'
 
 typescript: ## check and test the TypeScript package
