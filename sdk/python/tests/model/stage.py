@@ -13,6 +13,7 @@ import pathlib
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import hawserdb
@@ -42,6 +43,7 @@ class Stage:
         self.counts = collections.Counter[str]()
         self.processes: list[Process] = []
         self._resources = contextlib.ExitStack()
+        self._starter = self._resources.enter_context(ThreadPoolExecutor(1))  # a process ends with the thread that started it
         self._world = World()
         self.port = self._world.server_address[1]
         """The world's port, which programs read from $WORLD."""
@@ -73,8 +75,9 @@ class Stage:
         variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self.port)}
         if "HAWSER_URL" not in (env or {}):
             variables |= {"HAWSER_URL": self.node.url, "CLOCK_OFFSET": str(self.node.offset_file)}
-        self.processes.append(Process(command, self.folder / cwd, variables | dict(env or {}), self.folder / f"{name}.log"))
-        return self.processes[-1]
+        arguments = command, self.folder / cwd, variables | dict(env or {}), self.folder / f"{name}.log"
+        self.processes.append(process := self._starter.submit(Process, *arguments).result())
+        return process
 
     def python(self, name: str, *arguments: object, cwd: str = ".", env: Mapping[str, str] | None = None) -> Process:
         """Start Python with arguments. Programs import ``model.clients``, which also sets up the clock for 0.3.0."""

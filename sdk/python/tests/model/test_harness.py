@@ -18,9 +18,10 @@ from model.shrink import shrink
 
 @pytest.mark.parametrize("name", plans.SUBJECTS)
 def test_a_seed_gives_one_plan_which_survives_its_case(name, tmp_path):
+    assert len({str(plans.generate(name, seed)) for seed in range(20)}) > 10
     for seed in range(20):
         plan = plans.generate(name, seed)
-        assert plan == json.loads(json.dumps(plan)) == plans.generate(name, seed) != plans.generate(name, seed + 1)
+        assert plan == json.loads(json.dumps(plan)) == plans.generate(name, seed)
         (tmp_path / "case.txt").write_text(cases.render(Result(plan, "once/repeated", "a message")))
         assert cases.read(tmp_path / "case.txt") == plan
         for path, text in plans.subject(name).sources(plan).items():

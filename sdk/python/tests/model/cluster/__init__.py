@@ -11,8 +11,10 @@ from __future__ import annotations
 
 import contextlib
 import random
+import traceback
 
 from model.cluster.round import Round
+from model.invariants import Invariant, Violation
 from model.plans import Plan
 from model.stage import Stage
 
@@ -27,4 +29,7 @@ def sources(_: Plan) -> dict[str, str]:
 
 def play(plan: Plan, stage: Stage) -> None:
     with contextlib.ExitStack() as stack:
-        Round(plan["seed"], stage, stack).play(plan["seconds"])
+        try:
+            Round(plan["seed"], stage, stack).play(plan["seconds"])
+        except AssertionError as error:  # checks.py asserts the interruption contract
+            raise Violation(Invariant.ONCE, "contract", traceback.format_exc()) from error
