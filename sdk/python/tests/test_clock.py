@@ -339,7 +339,7 @@ def test_a_client_warns_once_about_different_clocks_and_saves_by_its_own(db, tru
         with agent.claim():
             pass
     assert caplog.text.count("so check both clocks") == 1
-    version = agent.save(1, wake=("chat", datetime.timedelta(days=1)), overwrite=True)
+    version = db.agent("chat/other").save(1, wake=("chat", datetime.timedelta(days=1)))
     assert DAY - SLACK < int(version.labels["hawser.wake"]) / 1000 - time.time() < DAY + 1
 
 
