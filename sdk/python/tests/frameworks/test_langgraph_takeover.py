@@ -19,7 +19,7 @@ import crashing
 import pytest
 from crashing import calls, supervisor, until
 from graphs import at, echo
-from test_durable_releases import released_package  # noqa: F401  # a fixture
+from test_durable_releases import RELEASES, released_package  # noqa: F401  # a fixture
 
 from hawserdb import Invalid
 from hawserdb.hold import TTL
@@ -99,6 +99,12 @@ def test_async_programs_resume_the_threads_of_their_own_graph(saver, start, tmp_
     asyncio.run(main())
     assert calls(tmp_path, "first") == calls(tmp_path, "second") == ALL
     assert crashes(saver) == {}
+
+
+@pytest.fixture(scope="module")
+def release():
+    """The release of ``released_package``: the last one without takeovers."""
+    return RELEASES["0.2.0"]
 
 
 def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_package):  # noqa: F811
