@@ -21,9 +21,10 @@ let prefix: string;
 let folder: string;
 beforeAll(async () => {
   hawser = await startServer();
-  await until(async () =>
-    expect((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json()).toMatchObject({ feature_level: 4 }),
-  );
+  await until(async () => {
+    const cluster = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number };
+    expect(cluster.feature_level).toBeGreaterThanOrEqual(4);
+  });
 });
 afterAll(() => hawser.stop());
 beforeEach(() => {
