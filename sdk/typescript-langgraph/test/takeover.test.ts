@@ -22,7 +22,9 @@ let folder: string;
 beforeAll(async () => {
   hawser = await startServer();
   await until(async () => {
-    const cluster = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number };
+    const cluster = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
+      feature_level: number;
+    };
     expect(cluster.feature_level).toBeGreaterThanOrEqual(4);
   });
 });
