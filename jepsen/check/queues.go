@@ -21,7 +21,7 @@ const (
 
 // WakeUps checks served agents, after a healthy cluster has had time to run all of them:
 //   - Every acknowledged save of a new agent exists.
-//   - Every wake time caused exactly one step, whose claim was not granted before that time.
+//   - Every wake time caused exactly one step, which was not saved before that time.
 //   - Every message that a step sent, or whose send was acknowledged, caused exactly one step. A message
 //     with an unknown outcome caused at most one step, and no other message caused any.
 //   - A message that was sent before a wake time is handled before it, and a later message after it.
@@ -62,7 +62,9 @@ func (v *Verdict) checkWakeTimes(steps []history.Op, claims claimsByAgent) {
 			}
 		case previous.Number == 0:
 			v.add("an agent woke without a wake time: %s", describe(step))
-		case owner != nil && owner.granted.Machine < int64(previous.Number)*int64(time.Millisecond):
+		// The leader reads the time for a worker after the grant, so a claim that a message has caused
+		// can include a wake time that has come since.
+		case owner != nil && max(owner.granted.Machine, step.Machine) < int64(previous.Number)*int64(time.Millisecond):
 			v.add("an agent woke before its wake time %d ms, with a claim of %d ns: %s", previous.Number, owner.granted.Machine, describe(step))
 		}
 		previous = step
