@@ -22,7 +22,7 @@ import {
   uuid5,
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
-import { type ClaimOptions, Hawser, hasCode } from "hawserdb";
+import { type Agent, type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
 import { connect } from "./connection.js";
@@ -551,6 +551,14 @@ export class HawserSaver extends BaseCheckpointSaver {
       found[name] = { writes: await this.#pending(writes), ...(seed && { seed: await this.#load(seed) }) };
     }
     return found;
+  }
+
+  /**
+   * Returns the agent that stores a thread, for example to read its output stream. The thread need
+   * not exist. The agent's name contains the id in percent-encoding, or a hash of a long id.
+   */
+  async agent(threadId: string): Promise<Agent> {
+    return this.hawser.agent(await new ThreadLocation(idOf(threadId, "the thread id")).agent(this.hawser, this.#prefix));
   }
 
   /**

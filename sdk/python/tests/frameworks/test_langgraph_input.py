@@ -89,6 +89,16 @@ def test_takes_any_id(saver: HawserSaver) -> None:
     assert list(saver.list(None)) == []
 
 
+@pytest.mark.parametrize("thread", ["plain", "team/7", "issue#12", "zoë", "end ", "..", "x" * 600, 0])
+def test_maps_any_id_to_its_agent(saver: HawserSaver, thread: Any) -> None:
+    agent = saver.agent(thread)
+    remembering(saver).invoke({"messages": ["hello"]}, {"configurable": {"thread_id": thread}})
+    assert agent.name == saver.agent(thread).name
+    assert agent.name in [listed.name for listed in saver.hawser.agents(saver._prefix)]
+    with pytest.raises(Invalid):
+        saver.agent("")
+
+
 def test_a_second_copy_drops_no_write(saver: HawserSaver) -> None:
     echo(saver).invoke({"messages": ["hello"]}, at())
     saver.copy_thread("t", "copy")

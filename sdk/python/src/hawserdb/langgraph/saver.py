@@ -36,7 +36,7 @@ from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.checkpoint.serde.types import INTERRUPT
 
 from .._cache import LRUCache
-from ..agent import Owned, time_for
+from ..agent import Agent, Owned, time_for
 from ..aio import _call, _wait
 from ..calls import in_thread
 from ..client import Hawser, client_of
@@ -433,6 +433,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
             place = Place(thread)
             for name in dict.fromkeys([place.agent(self.hawser, self._prefix), place.path(self._prefix)]):
                 yield from (agent.name for agent in self.hawser.agents(name) if agent.version)
+
+    def agent(self, thread_id: object) -> Agent:
+        """Return the agent that stores a thread, for example to read its output stream. The thread need not exist.
+
+        The agent's name contains the id in percent-encoding, or a hash of a long id.
+
+        Raises:
+            Invalid: The id is empty.
+        """
+        return self.hawser.agent(place_of({"configurable": {"thread_id": thread_id}}).agent(self.hawser, self._prefix))
 
     def own(self, thread_id: str, *, ttl: float = TTL, timeout: float | None = None) -> Ownership:
         """Own a thread during a block. Other workers wait until the block ends.
