@@ -18,7 +18,7 @@ import tempfile
 import time
 from collections.abc import Iterable, Iterator
 
-from model import cases, known, plans
+from model import cases, known, mutants, plans
 from model.plans import Plan
 from model.player import HARNESS_ERROR, Result, play_all
 from model.shrink import shrink
@@ -36,6 +36,7 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=min(3 * CPUS, 12), help="the number of plans at a time")
     parser.add_argument("--shrink", type=float, default=0, metavar="SECONDS", help="shrink each kind of failure for this long")
     parser.add_argument("--out", type=pathlib.Path, help="write a case for each kind of failure, also known ones, to this folder")
+    parser.add_argument("--mutants", action="store_true", help="check that the mutants of the subjects, or these files, are caught")
     parser.add_argument("--verbose", action="store_true", help="print a line for each plan")
     return parser.parse_args()
 
@@ -132,6 +133,8 @@ def main() -> int:
     try:
         if options.jobs < 1 or options.plans < 1 or not options.minutes >= 0 or not options.shrink >= 0:
             raise ValueError("--jobs and --plans must be positive, and --minutes and --shrink must not be negative")
+        if options.mutants:
+            return mutants.hunt(mutants.select(options.what or plans.SUBJECTS), options.jobs)
         known.load()
         jobs = select(options)
     except (ValueError, OSError) as error:

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from model import cases, known, plans
+from model import cases, known, mutants, plans
 from model.invariants import Invariant, Violation
 from model.player import Result
 from model.shrink import shrink
@@ -77,3 +77,26 @@ def test_every_known_failure_has_a_case_of_its_check(monkeypatch):
         case = pathlib.Path(__file__).parent / failure.subject / "cases" / f"{failure.name}.txt"
         checks = {each.check for each in failures if (each.subject, each.name) == (failure.subject, failure.name)}
         assert case.read_text().partition(":")[0] in checks, case
+
+
+@pytest.mark.parametrize("name", plans.SUBJECTS)
+def test_every_mutant_applies_to_the_tree(name):
+    for mutant in mutants.select([name]):
+        assert mutant.subject == name
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "new", "error"),
+    [
+        ("sdk/python/src/hawserdb/errors.py", "no such text", "", "occurs 0 times"),
+        ("sdk/python/src/hawserdb/errors.py", "class ", "", "must occur once"),
+        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "(", "errors.py, line"),
+        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "# SPDX", "must differ"),
+        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "#", "cases/fault.txt"),
+        ("sdk/python/src/../tests/model/plans.py", "# SPDX", "#", "is not in"),
+    ],
+)
+def test_a_mutant_that_does_not_apply_is_refused(file, old, new, error, tmp_path):
+    (path := tmp_path / "fault.toml").write_text(f"[[edit]]\nfile = {file!r}\nold = {old!r}\nnew = {new!r}\n")
+    with pytest.raises(ValueError, match=error):
+        mutants.read(path)

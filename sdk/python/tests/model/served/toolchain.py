@@ -16,6 +16,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable
 
+from model.mutants import source
+
 HERE = pathlib.Path(__file__).resolve().parent
 TYPESCRIPT = HERE.parents[3] / "typescript"
 TIMEOUT = 1800  # seconds for one command, with an empty build cache on a busy machine
@@ -57,13 +59,13 @@ def typescript_package() -> pathlib.Path:
 
 
 def _content(files: Iterable[pathlib.Path]) -> bytes:
-    return b"\0".join(bytes(file.relative_to(TYPESCRIPT)) + b"\0" + file.read_bytes() for file in files)
+    return b"\0".join(bytes(file.relative_to(TYPESCRIPT)) + b"\0" + source(file).read_bytes() for file in files)
 
 
 def _copy(files: Iterable[pathlib.Path], folder: pathlib.Path) -> None:
     for file in files:
         (copy := folder / file.relative_to(TYPESCRIPT)).parent.mkdir(exist_ok=True, parents=True)
-        shutil.copyfile(file, copy)
+        shutil.copyfile(source(file), copy)
 
 
 def _cached(name: str, key: bytes, fill: Callable[[pathlib.Path], object]) -> pathlib.Path:
