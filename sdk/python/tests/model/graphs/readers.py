@@ -18,6 +18,7 @@ from hawserdb import Agent, Invalid, NotFound, StreamEvent
 from hawserdb.langgraph import HawserSaver
 from model.graphs.kit import SECRET
 from model.invariants import Invariant, Violation
+from model.served.toolchain import typescript_package
 
 MANUAL = pathlib.Path(__file__).parents[5] / "docs" / "streams.md"
 BROWSER = pathlib.Path(__file__).with_name("browser.mjs")
@@ -103,7 +104,9 @@ def _page(agent: Agent, count: int) -> str:
     page = MANUAL.read_text(encoding="utf-8").split("## Read in a browser")[1].split("```js\n")[1].split("```")[0]
     env = {**os.environ, "STREAM_URL": agent.sign_stream().url, "STREAM_EVENTS": str(count)}
     command = ["node", "--import", BROWSER.as_uri(), "--input-type=module"]
-    result = subprocess.run(command, input=page, env=env, capture_output=True, text=True, timeout=PAGE_TIMEOUT, check=False)
+    result = subprocess.run(
+        command, input=page, cwd=typescript_package(), env=env, capture_output=True, text=True, timeout=PAGE_TIMEOUT, check=False
+    )
     if result.returncode:
         raise RuntimeError(f"the page of {MANUAL} has failed: {result.stderr}")
     return result.stdout
