@@ -33,10 +33,12 @@ log = logging.getLogger("hawserdb")
 # The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _wake.
 TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
+DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
 PAUSE = 1.0  # seconds before a failed call is repeated
+RECHECK = 30.0  # seconds after which a cluster without definitions of limits is asked again
 
 
 @dataclass(frozen=True)
@@ -47,6 +49,7 @@ class Topic:
     max: int = 0  # the max number of agents to claim from the queue; 0 sets no limit
     priority: int = 0
     running: int = 0
+    limit_definition: str = ""  # identifies the limit that the caller's code has for the queue's agents
 
 
 class Grant:
@@ -62,6 +65,8 @@ class Grant:
         """Why the agent was due: ``"wake"``, ``"message"`` or ``"expired"``."""
         self.failures: int = found.get("failures", 0)
         """The number of postponements and expired claims since the agent's last save."""
+        self.needs_admission: bool = found.get("needs_admission", False)
+        """Whether the agent has another limit than the caller, so that the claim counts under no limit until :func:`admit`."""
         self.since = since
         """A time on the local clock after which the cluster granted the claim."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
@@ -103,6 +108,21 @@ def postpone(own: Owned, seconds: float) -> None:
         log.log(logging.DEBUG if isinstance(error, OwnershipLost) else logging.WARNING, "cannot postpone %r: %s", own.name, error)
 
 
+def admit(own: Owned, rate: str = "") -> tuple[bool, float]:
+    """Count a claim under the limit in its agent's labels or, with ``rate``, count one more start under that limit's key.
+
+    Return whether the limit allows that, and the seconds until the start. A cluster below feature level 5 allows everything.
+    """
+    body: dict[str, Any] = {"agent": own.name, "fence": own.hold.fence, **({"rate": rate} if rate else {})}
+    try:
+        answer = own._db.call("POST", "queues/admit", body=json.dumps(body).encode()).json()
+    except HawserError as error:
+        if error.code != "unimplemented":
+            raise
+        return True, 0
+    return answer["admitted"], answer["wait_ms"] / 1000
+
+
 class Claimer:
     """Makes the waiting claim calls for one prefix. One thread calls :meth:`claim`; any thread may interrupt it."""
 
@@ -111,16 +131,28 @@ class Claimer:
         self._interrupt = Interrupt(now)
         self._stopped = threading.Event()
         self._logged = ""  # the code of the last error that was logged
+        self._recheck_at = -math.inf
         self.accepted: Future[None] = Future()
         """Done once the cluster has accepted a claim call, which shows that it has queues."""
 
-    def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL) -> list[Grant]:
+    @property
+    def may_have_definitions(self) -> bool:
+        """Whether the cluster may support definitions of limits, and claims of one agent. A recent call has not shown otherwise."""
+        return now() >= self._recheck_at
+
+    def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = "") -> list[Grant]:
         """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
 
         The list is empty after the wait, an interruption or an outage. An outage, and a cluster that is too old,
         are logged once. Errors that no retry can fix, such as a missing permission, are raised.
+        With ``agent``, the call claims only that agent, and waits only for its limit.
         """
         interrupt = self._interrupt
+        queues = [{**vars(topic)} for topic in topics]
+        for queue in queues:
+            if not (queue["limit_definition"] and self.may_have_definitions):
+                del queue["limit_definition"]
+        has_new_fields = bool(agent) or any("limit_definition" in queue for queue in queues)
         request = {
             "prefix": self._prefix,
             "serve": self._serve,
@@ -128,13 +160,17 @@ class Claimer:
             "ttl_ms": int(1000 * self._ttl),
             "wait_ms": int(1000 * wait),
             "instance": self._db.instance,
-            **({"queues": [vars(topic) for topic in topics]} if topics else {}),
+            **({"queues": queues} if queues else {}),
+            **({"agent": agent} if agent else {}),
         }
         try:
             if self._stopped.is_set():
                 return []
             answer = self._db.call("POST", "queues/claim", body=json.dumps(request).encode(), wait=wait, interrupt=interrupt).json()
         except HawserError as error:
+            if has_new_fields and error.code in ("invalid", "unimplemented"):  # nodes of 0.3.0 reject unknown fields
+                self._recheck_at = now() + RECHECK
+                return [] if agent else self.claim(count, topics, wait)
             if not interrupt.fired.is_set():
                 self._handle(error)
             return []

@@ -9,7 +9,7 @@ import logging
 import math
 import random
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 
 from ..agent import Owned
@@ -19,6 +19,7 @@ from ..message import NO_MESSAGES, Messages
 from ..version import Version
 from .appends import Appender, Document
 from .futures import fire
+from .running import RunningSteps
 
 MIN_PAUSE, MAX_PAUSE = 0.05, 0.5
 BEGIN_WINDOW = 0.1
@@ -47,6 +48,14 @@ class Claim:
         """When the last successful save, or the request for the claim, was sent. This process owned the run after that."""
         self.can_end_lease = False
         """Whether the nodes are known to support a save that also ends the claim."""
+        self.running = RunningSteps()
+        """Counts the attempts in progress, which keep the run's slot if this process loses the run."""
+        self.take_start: Callable[[], float | None] | None = None
+        """Set if the run has a rate. Call it before each retry of a step; it blocks for up to a second. It returns None if
+        the retry may begin, or else the cluster's time at which to call it again."""
+        self.gives_way = False
+        """Whether the run has a slot that its children may need, so that it must not wait for them in its process."""
+        self._labels: Mapping[str, str] | None = None  # of the last save
         self._lock = threading.Lock()  # one save or new claim at a time
         self._sent = ""  # the SHA-256 of the last state that was sent
         self._appender = Appender()
@@ -62,7 +71,7 @@ class Claim:
             ends_lease = is_last and self.can_end_lease
             own._claim_headers = {"Hawser-End-Lease": own.hold.lease} if ends_lease else {}
             self._retry(data, labels, messages)
-            self.proved_at = sent_at
+            self.proved_at, self._labels = sent_at, labels
         if ends_lease:
             own.hold._ended_lease = own.hold.lease  # if the run was claimed again meanwhile, close ends the new lease
             self.close()
@@ -141,18 +150,25 @@ class Claim:
             try:
                 hold._wait(now() + MIN_PAUSE)  # unlike _acquire, this keeps the place in the queue
             except Busy:  # the owner is usually the old lease; this process is next in the queue, so no worker gets in between
+                self._keep_slot()
                 old.hold.release()
                 if not self._is_untouched(old.show().version):
                     return self.close()
                 hold._acquire(hold.ttl)
             version = hold._grant.get("version")
             if not self._is_untouched(Version.of(version) if version else None):
+                self._keep_slot()
                 return self.close()
             self.own = Owned(old._db, hold)
             self.own._saves_often = True
             self.limit(self._due)
+            self.running.unmark()
         finally:
             (hold if self.own is old or self.over.done() else old.hold).release()
+
+    def _keep_slot(self) -> None:
+        granted = (self.own.hold._grant.get("version") or {}).get("labels") or {}
+        self.running.mark(self.own, granted if self._labels is None else self._labels, self._due)
 
     def _is_untouched(self, newest: Version | None) -> bool:
         """Report whether the newest version is the last one that this process saved, whether or not the save was confirmed."""

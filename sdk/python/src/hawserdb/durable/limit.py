@@ -14,13 +14,15 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from .. import _state
-from .._queue import CONCURRENCY, LIMIT, RATE
+from .._queue import CONCURRENCY, DEFINITION, LIMIT, RATE
 from .._values import printable
 from ..errors import Invalid
 
 MAX_COUNT = 1_000_000
 MAX_PERIOD = 366 * 86400
 MAX_KEY = 200  # bytes; a longer key is shortened with its digest
+DEFINED = "limit_definition"  # the field of a run that identifies the code from which its field "limit" comes
+RATE_WAIT = "rate_wait"  # the field of a run with the time until which the retry of a step pauses for the rate
 
 
 @dataclass(frozen=True)
@@ -32,7 +34,8 @@ class Limit:
     Args:
         concurrency: The max number of runs that workers execute at a time. A run that has left its
             worker to sleep or wait does not count.
-        rate: The max number of runs that start in each period. The starts are spread evenly.
+        rate: The max number of runs that start in each period. The retry of a run or of a step counts as a start.
+            The starts are spread evenly.
         per: The period of ``rate``, in seconds or as a ``timedelta``.
         key: Returns the key of a run, such as its tenant. Each key has the limit for itself. The function
             gets the workflow's arguments that have the names of its parameters, or else the first arguments.
@@ -75,6 +78,18 @@ class Limit:
         labels |= {CONCURRENCY: str(self.concurrency)} if self.concurrency else {}
         return labels | ({RATE: f"{self.rate}/{math.ceil(1000 * self._seconds)}"} if self.rate else {})
 
+    def _definition(self, workflow: str) -> str:
+        """Return a text that changes with this limit, in the form ``KEYS/REST``. ``KEYS`` is empty without a key function.
+
+        A change that this text misses, as in a function that the key function calls, applies when a run is granted.
+        """
+        keys = ""
+        if self.key is not None:
+            code = getattr(self.key, "__code__", None)
+            texts = [text for text in code.co_consts if isinstance(text, str)] if code else []
+            keys = _digest([code.co_varnames, code.co_names, texts] if code else type(self.key).__name__)
+        return f"{keys}/{_digest(self._labels(workflow, ''))}"
+
     def _key_of(self, function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
         """Return the key for the arguments of a workflow's function, as JSON, which is the same in every process."""
         if self.key is None:
@@ -83,6 +98,32 @@ class Limit:
         bound.apply_defaults()
         named = dict([*bound.arguments.items()][1:]) | bound.kwargs
         return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[0].decode()[1:-1]
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:12]
+
+
+def has_same_keys(old: str, new: str) -> bool:
+    """Report whether a new definition has no key function, or that of an old definition."""
+    return new.partition("/")[0] in ("", old.partition("/")[0])
+
+
+def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf) -> dict[str, str]:
+    """Return the labels of a run's limit. They include the rate only if the run's next grant counts as a start.
+
+    That is so for a new run, for a failed run that ``is_retried``, and for a run that sleeps until ``wake`` only because
+    the retry of a step waits for the rate. The labels make such a run due at once, so that the cluster decides when it continues.
+    """
+    if not (labels := dict(state.get("limit", {}))):
+        return labels
+    if DEFINED in state:
+        labels[DEFINITION] = state[DEFINED]
+    if RATE in labels and "waits" not in state and abs(wake - state.get(RATE_WAIT, 0)) < 0.1:
+        labels["wake"] = "0"
+    elif "starts" in state and not is_retried:
+        labels.pop(RATE, None)
+    return labels
 
 
 def _call_with(function: Callable[..., object], args: Sequence[Any], named: Mapping[str, Any]) -> object:
