@@ -34,6 +34,31 @@ export function encodeChunk(value: unknown): string {
   throw new HawserError({ code: "too_large", retry: "never", detail });
 }
 
+/** Joins the surrogate pairs that are split across the strings of one step. */
+export class Halves {
+  /** The high surrogate at the end of the previous string. */
+  #held = "";
+
+  /**
+   * Returns the value to stream. A high surrogate at the end of a string moves to the start of the
+   * next string, and any other lone surrogate becomes U+FFFD.
+   */
+  feed(value: unknown): unknown {
+    if (typeof value !== "string") return value;
+    const text = this.#held + value;
+    const end = (text.charCodeAt(text.length - 1) & 0xfc00) === 0xd800 ? text.length - 1 : text.length;
+    this.#held = text.slice(end);
+    return text.slice(0, end).toWellFormed();
+  }
+
+  /** Returns the text that remains at the end of the step: U+FFFD for a surrogate without its partner, or nothing. */
+  end(): string {
+    const rest = this.#held.toWellFormed();
+    this.#held = "";
+    return rest;
+  }
+}
+
 /**
  * Appends items exactly once and in order, under a claim. It batches items for as long as the node
  * requests, unless `hurry` or `flush` is called.

@@ -7,7 +7,7 @@ import type { AsyncLocalStorage } from "node:async_hooks";
 import type { Owned } from "./agent.js";
 import { random } from "./bytes.js";
 import { builtin } from "./runtime.js";
-import { encodeChunk, StreamWriter } from "./stream-writer.js";
+import { encodeChunk, Halves, StreamWriter } from "./stream-writer.js";
 
 const streamedLabel = "hawser.streamed"; // a save with this label commits the chunks of the attempt that the label names
 
@@ -27,6 +27,8 @@ const writers = new WeakMap<Owned, StreamWriter>();
 export class EffectStream {
   /** Whether the effect's function is running. */
   isRunning = false;
+  /** Joins the surrogate pairs in the effect's strings. */
+  readonly halves = new Halves();
   readonly #step: string;
   /**
    * Maps each stream writer that has chunks from this call of the effect to the attempt id of those
@@ -57,7 +59,10 @@ export class EffectStream {
     if (running) runningEffects.set(agent, running.add(this));
     this.isRunning = true;
     try {
-      return await (currentEffect ? currentEffect.run(this, work) : work());
+      const result = await (currentEffect ? currentEffect.run(this, work) : work());
+      const [rest, writer] = [this.halves.end(), [...this.#attempts.keys()].at(-1)];
+      if (rest && writer) this.add(writer, encodeChunk(rest));
+      return result;
     } catch (error) {
       for (const writer of this.#attempts.keys()) writer.add({ step: this.#step, reset: true });
       throw error;
@@ -95,6 +100,7 @@ export class TurnStream {
    * it ends, so that this save does not commit them.
    */
   #saving: { done: Promise<unknown>; values: string[] } | undefined;
+  readonly #halves = new Halves();
   #isClosed = false;
 
   constructor(own: Owned, warn: (message: string) => void) {
@@ -107,8 +113,8 @@ export class TurnStream {
    * too many bytes are unsent.
    */
   async add(given: unknown): Promise<void> {
-    const value = encodeChunk(given);
     const effect = this.#effect();
+    const value = encodeChunk((effect?.halves ?? this.#halves).feed(given));
     if (this.#isClosed && !effect) return; // drop a value that leftover work streams after its step has ended
     this.#own.check();
     this.#writer ??= this.#usableWriter();
@@ -165,6 +171,8 @@ export class TurnStream {
 
   /** Ends the output of a step that has succeeded. It throws if the node has rejected a chunk. */
   async close(): Promise<void> {
+    const rest = this.#halves.end();
+    if (rest && !this.#isClosed) this.#addToTurn(encodeChunk(rest));
     this.#isClosed = true;
     await this.#writer?.flush();
   }
@@ -175,6 +183,7 @@ export class TurnStream {
    * attempt streams.
    */
   async reset(): Promise<void> {
+    this.#isClosed = true;
     await this.close().catch(() => {});
     if (!this.#attempt) return;
     const writer = this.#usableWriter();

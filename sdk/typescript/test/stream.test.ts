@@ -261,3 +261,27 @@ test("a writer and a reader continue when their node is killed", { timeout: 240_
   await running;
   assert.deepEqual(events.map(brief), ["before", "after", "<commit>", "<end>"]);
 });
+
+test("a surrogate pair that is split across two strings arrives whole", async () => {
+  const [high, low, whole, lost] = ["\ud83d", "\ude00", "\u{1f600}", "\ufffd"];
+  let attempts = 0;
+  const step: Step<State> = async (turn) => {
+    if (++attempts === 1) {
+      await turn.stream(`failed${high}`);
+      throw transient();
+    }
+    await turn.stream(`${low}a${high}`);
+    await turn.stream(1);
+    await turn.effect("model", async () => {
+      for (const text of [high, low + high]) await turn.stream(text);
+      return null;
+    });
+    await turn.save();
+    await turn.stream(`${low}${high}b${high}`);
+    await assert.rejects(turn.stream({ text: low }), /lone surrogate/);
+    return done;
+  };
+  const effect = ["", whole, lost, "<commit>"];
+  const want = ["failed", "<reset>", `${lost}a`, 1, ...effect, "<commit>", `${whole}${lost}b`, lost, "<commit>", "<end>"];
+  assert.deepEqual(await streamOf("surrogates", step), want);
+});

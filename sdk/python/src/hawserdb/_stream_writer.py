@@ -11,6 +11,7 @@ import itertools
 import json
 import logging
 import math
+import re
 import secrets
 import threading
 from collections.abc import Callable
@@ -33,6 +34,7 @@ MAX_UNSENT = 1 << 20  # bytes above which a caller waits
 OVERHEAD = 64  # bytes that a batch reserves for the attempt of each entry
 RETRY_DELAY = 0.1  # seconds between two requests that have each used up the client's timeout
 VALUES, RESET, COMMIT = "values", "reset", "commit"
+_SURROGATE = re.compile("[\ud800-\udfff]")
 
 log = logging.getLogger("hawserdb")
 
@@ -45,6 +47,34 @@ def encode_chunk(value: Any) -> bytes:
     if len(data) > MAX_VALUE:
         raise TooLarge(f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; stream it in parts")
     return data
+
+
+def well_formed(text: str) -> str:
+    """Return a text in which each surrogate pair is one character, and each lone surrogate is U+FFFD."""
+    if text.isascii() or not _SURROGATE.search(text):
+        return text
+    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
+
+
+class Halves:
+    """Joins the surrogate pairs that are split across the strings of one step."""
+
+    def __init__(self) -> None:
+        self._held = ""  # the high surrogate at the end of the previous string
+
+    def feed(self, value: Any) -> Any:
+        """Return the value to stream. A high surrogate at the end of a string moves to the start of the next string."""
+        if not isinstance(value, str):
+            return value
+        text, self._held = self._held + value if self._held else value, ""
+        if not text.isascii() and "\ud800" <= text[-1] <= "\udbff":
+            text, self._held = text[:-1], text[-1]
+        return well_formed(text)
+
+    def end(self) -> str:
+        """Return the text that remains at the end of the step: U+FFFD for a surrogate without its partner, or nothing."""
+        held, self._held = self._held, ""
+        return well_formed(held)
 
 
 def _step_name(key: str) -> str:

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ._stream_writer import Output, StreamWriter, encode_chunk
+from ._stream_writer import Halves, Output, StreamWriter, encode_chunk
 from ._waits import resolve
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ class EffectStream:
     def __init__(self, name: str) -> None:
         self.name = name
         self.output: Output | None = None
+        self.halves = Halves()
         self.has_returned = False
 
     async def call(self, function: Callable[[str], Any], key: str) -> Any:
@@ -44,6 +45,8 @@ class EffectStream:
             self.has_returned = True
             _effect.reset(token)
         if self.output:
+            if rest := self.halves.end():
+                self.output.add(encode_chunk(rest))
             await self.output.writer.flush()  # an error fails the turn, but not the effect
         return result
 
@@ -60,6 +63,7 @@ class TurnStream:
         self._own = own
         self._output: Output | None = None  # the chunks since the last save
         self._effects: list[Output] = []
+        self._halves = Halves()
         self._outer_effect = _effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
         self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
         self._is_closed = False
@@ -71,12 +75,15 @@ class TurnStream:
 
     def add(self, value: Any) -> StreamWriter:
         """Queue a value without waiting, and return the writer that sends it."""
-        data, own, effect = encode_chunk(value), self._own, _effect.get()
+        own, effect = self._own, _effect.get()
+        if effect and (effect is self._outer_effect or effect.has_returned):
+            effect = None
+        data = encode_chunk((effect.halves if effect else self._halves).feed(value))
         with _creating:
             writer = own._writer = own._writer or StreamWriter(lambda: own)
             if self._is_closed:
                 return writer
-            if effect and effect is not self._outer_effect and not effect.has_returned:
+            if effect and not effect.has_returned:
                 if not effect.output:
                     effect.output = Output(writer, effect.name)
                     self._effects.append(effect.output)
@@ -122,8 +129,11 @@ class TurnStream:
         self._output, self._effects = None, []
 
     def close(self) -> None:
-        """Drop later values, which come from work that the step has left running."""
+        """End the turn's text, and drop later values, which come from work that the step has left running."""
         with _creating:
+            if not self._is_closed and (rest := self._halves.end()) and (writer := self._own._writer):
+                self._output = self._output or Output(writer)
+                self._output.add(encode_chunk(rest))
             self._is_closed = True
 
     def reset(self) -> None:
