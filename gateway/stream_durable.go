@@ -16,7 +16,8 @@ import (
 )
 
 // This file serves the read path of the Durable Streams protocol. Each event is one message of a
-// JSON stream.
+// JSON stream. Each message has its id, because a client repeats the messages of a data event if its
+// connection breaks before the control event.
 
 const (
 	// longPollTimeout is the time for which a long poll waits for an event.
@@ -40,7 +41,8 @@ func (f *follower) serveJSON(w http.ResponseWriter, r *http.Request, in *followR
 			return err
 		}
 		h.Set("Stream-Cursor", nextCursor(in.Cursor))
-	} else if !page.Exists {
+	} else if !page.Exists && (r.Method == http.MethodHead || page.End != "") {
+		// Any other catch-up read of a missing agent is empty, because a client makes one before its live read.
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read stream", Key: in.id.String(), Msg: "there is no such agent"}
 	}
 	async.Sleep(r.Context(), page.Delay)
@@ -92,7 +94,7 @@ func appendEventArray(dst []byte, events []hawser.StreamEvent) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = jsonview.AppendStreamEvent(dst, &events[i], false)
+		dst = jsonview.AppendStreamEvent(dst, &events[i], true)
 	}
 	return append(dst, ']')
 }

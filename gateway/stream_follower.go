@@ -25,6 +25,8 @@ const (
 	eventStream = "text/event-stream"
 	// retryField makes an EventSource reconnect after half a second.
 	retryField = "retry: 500\n\n"
+	// overloadedRetryField is the equivalent of the Retry-After header of a response with the status 429.
+	overloadedRetryField = "retry: 1000\n\n"
 	// endSuffix distinguishes the id of an end event from the id of the event before it.
 	endSuffix = "-end"
 	// keepAliveInterval is the max time for which a reader receives nothing.

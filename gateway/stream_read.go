@@ -194,13 +194,18 @@ func hasMisplacedSignature(r *http.Request) bool {
 // failAsEvent sends a temporary error as a server-sent event, if r is from a reader of such events.
 // An EventSource reconnects only after a response with the status 200.
 func failAsEvent(w http.ResponseWriter, r *http.Request, p problem) (isSent bool) {
-	isTemporary := p.Status == http.StatusServiceUnavailable || p.Status == http.StatusGatewayTimeout
+	isOverloaded := p.Status == http.StatusTooManyRequests
+	isTemporary := isOverloaded || p.Status == http.StatusServiceUnavailable || p.Status == http.StatusGatewayTimeout
 	if !isTemporary || r.Method != http.MethodGet || !isStreamRead(r) || r.URL.Query().Has("offset") || !strings.Contains(r.Header.Get("Accept"), eventStream) {
 		return false
 	}
 	w.Header().Set("Content-Type", eventStream)
 	w.Header().Set("Cache-Control", "no-store")
 	allowWrite(w, ioTimeout)
-	send(w, r, http.StatusOK, appendErrorEvent([]byte(retryField), p))
+	retry := retryField
+	if isOverloaded {
+		retry = overloadedRetryField
+	}
+	send(w, r, http.StatusOK, appendErrorEvent([]byte(retry), p))
 	return true
 }

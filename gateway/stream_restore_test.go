@@ -67,15 +67,16 @@ func TestStreams_AfterRestore(t *testing.T) {
 
 	sse, durable, fromNow := a.follow("/v1/streams/a"), a.follow("/v1/streams/a?offset=-1&live=sse"), a.follow("/v1/streams/a?after=now")
 	sse.want(expired)
-	durable.want(expired, "streamNextOffset")
 	afterExpired := sse.lastID
+	expiredMessage := `[{"type":"expired","id":"` + afterExpired + `"}`
+	durable.want(expiredMessage, "streamNextOffset")
 	a.call("POST", "/v1/streams/a", appendBody(`"sign."`, `, "close": true`)).want(t, 200, "")
 	for _, reader := range []*eventSource{sse, fromNow, a.follow("/v1/streams/a", "Last-Event-ID: "+afterExpired)} {
 		reader.want(`"sign."`, `"reason":"closed"`, "")
 	}
 	durable.want(`"sign."`, `"streamClosed":true`, "")
 	for _, query := range []string{"?offset=-1", "?offset=-1&live=long-poll"} {
-		if got := a.call("GET", "/v1/streams/a"+query, "").want(t, 200, ""); !strings.HasPrefix(got.body, "["+expired) {
+		if got := a.call("GET", "/v1/streams/a"+query, "").want(t, 200, ""); !strings.HasPrefix(got.body, expiredMessage) {
 			t.Errorf("%s: %s", query, got.body)
 		}
 	}

@@ -292,6 +292,7 @@ func TestStreams_SlowAndManyReaders(t *testing.T) {
 		a.follow("/v1/streams/b")
 	}
 	a.call("GET", "/v1/streams/b", "").want(t, 429, "overloaded")
+	a.follow("/v1/streams/b", "Accept: text/event-stream").want(`"code":"overloaded"`, "")
 	stalled.close()
 	a.call("POST", "/v1/streams/a", appendBody("1", `, "close": true`)).want(t, 200, "")
 	quick.want(`"value":1`, `"reason":"closed"`, "")
@@ -306,10 +307,16 @@ func TestStreams_SlowAndManyReaders(t *testing.T) {
 // The read path of the Durable Streams protocol: catch-up in pages, long polls, SSE and the end.
 func TestStreams_DurableStreamsProtocol(t *testing.T) {
 	_, a := startStreams(t, 1)
-	a.call("GET", "/v1/streams/a?offset=-1", "").want(t, 404, "not_found")
+	if got := a.call("HEAD", "/v1/streams/a", ""); got.StatusCode != http.StatusNotFound {
+		t.Errorf("HEAD of a missing agent returned %d", got.StatusCode)
+	}
+	empty := a.call("GET", "/v1/streams/a?offset=-1", "").want(t, 200, "")
+	if empty.body != "[]" || empty.Header.Get("Stream-Up-To-Date") != "true" || empty.Header.Get("Stream-Closed") != "" {
+		t.Errorf("a missing agent has the events %s and the headers %v", empty.body, empty.Header)
+	}
 	a.call("PUT", "/v1/state/a", "1").want(t, 201, "")
 	a.call("POST", "/v1/streams/a", appendBody(strings.Repeat("1,", 700)+"1", "")).want(t, 200, "")
-	offset, count := "-1", 0
+	offset, count := empty.Header.Get("Stream-Next-Offset"), 0
 	for isCurrent := false; !isCurrent; {
 		var events []json.RawMessage
 		got := a.call("GET", "/v1/streams/a?offset="+offset, "").want(t, 200, "")
@@ -322,8 +329,9 @@ func TestStreams_DurableStreamsProtocol(t *testing.T) {
 	}
 	live := a.follow("/v1/streams/a?offset=now&live=sse")
 	live.want(`"streamNextOffset":"` + offset)
-	a.call("POST", "/v1/streams/a", appendBody("2", `, "close": true`)).want(t, 200, "")
-	live.want(`[{"type":"chunk","step":"s","value":2}]`, `"streamClosed":true`, "")
+	var appended struct{ Last string }
+	a.call("POST", "/v1/streams/a", appendBody("2", `, "close": true`)).want(t, 200, "").decode(t, &appended)
+	live.want(`[{"type":"chunk","id":"`+appended.Last+`","step":"s","value":2}]`, `"streamClosed":true`, "")
 	got := a.call("GET", "/v1/streams/a?live=long-poll&offset="+offset, "").want(t, 200, "")
 	got = a.call("GET", "/v1/streams/a?live=long-poll&offset="+got.Header.Get("Stream-Next-Offset"), "").want(t, 204, "")
 	if got.Header.Get("Stream-Closed") != "true" {
