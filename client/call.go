@@ -29,9 +29,9 @@ type call struct {
 	id hawser.RequestID
 	// repeat is set if this or another process has already sent a request with the same id.
 	repeat bool
-	// settledBy is optional. If the call's final error matches settledBy, that error proves that no
+	// settledBy is optional. If the call's final error matches one of these errors, it proves that no
 	// attempt was executed, so the call reports a failure instead of an unknown outcome.
-	settledBy error
+	settledBy []error
 	// amend is optional. It may modify the request after a node has rejected it with err, and
 	// reports whether it did.
 	amend func(err error) bool

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
@@ -31,6 +32,8 @@ const (
 	// askerTTL is the TTL of the claim in [Client.Ask]. A caller that is paused for longer loses
 	// its answer.
 	askerTTL = 30 * time.Second
+	// lastReadTimeout limits the read of the inbox that follows the deadline of a question.
+	lastReadTimeout = 5 * time.Second
 )
 
 // Answer sends the answer to a question ([Client.Ask], [Questions.Ask]) atomically with a save.
@@ -114,7 +117,8 @@ func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().
 
 // Ask sends a question to an agent in the same namespace, and waits for the answer until ctx ends,
 // even if the recipient changes owners. After an error, asking the same question again resumes the
-// wait without resending it.
+// wait without resending it. After the deadline of ctx, Ask reads the inbox once more, for up to 5 s,
+// so that it returns an answer that arrived in time.
 //
 // The error matches hawser.ErrNotFound if no process runs the recipient and it does not exist or
 // has finished. Other errors are hawser.ErrOwnershipLost and the error of ctx.
@@ -163,6 +167,11 @@ func (q *Questions) ask(ctx context.Context, m *outgoingMessage) (hawser.Message
 	}
 	if err == nil {
 		answer, err = q.wait(ctx, m.to, id)
+	}
+	if err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		if arrived, ok := q.readAnswer(ctx, id); ok {
+			answer, err = arrived, nil
+		}
 	}
 	if err != nil {
 		return hawser.Message{}, unanswered(ctx, m.to, err)
@@ -226,8 +235,26 @@ func (q *Questions) takeLocked(digest hawser.Hash, answer hawser.Message) {
 	}
 }
 
+// readAnswer searches the inbox for the answer to a question, although ctx has ended. The answer may
+// have arrived while this process was paused or disconnected.
+func (q *Questions) readAnswer(ctx context.Context, id hawser.MessageID) (hawser.Message, bool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReadTimeout)
+	defer cancel()
+	for m, err := range q.claim.agent.Messages(ctx) {
+		if err != nil || Answers(m) == id {
+			return m, err == nil
+		}
+	}
+	return hawser.Message{}, false
+}
+
 // wait blocks until the answer to a sent question arrives.
 func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.MessageID) (hawser.Message, error) {
+	end, err := stepping.BeginAnswerWait(ctx)
+	if err != nil {
+		return hawser.Message{}, err
+	}
+	defer end()
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()

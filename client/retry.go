@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -323,7 +324,8 @@ func (cl *call) result(ctx context.Context) error {
 // isSettled reports whether the call's final error is definite, even though an earlier attempt had
 // an unknown outcome.
 func (cl *call) isSettled() bool {
-	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
+	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) ||
+		slices.ContainsFunc(cl.settledBy, func(err error) bool { return errors.Is(cl.final, err) }) ||
 		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)
 }
 

@@ -41,6 +41,10 @@ type Sender struct {
 	pending hawser.Hash
 }
 
+// notSent lists the errors which prove that no attempt has sent a message. A sequence number is
+// invalid if the cluster was restored from a backup that lacks the message's predecessor.
+var notSent = []error{hawser.ErrRequestMismatch, hawser.ErrInvalid}
+
 // Sender returns a new sender. It does not contact the cluster.
 func (c *Client) Sender() *Sender { return &Sender{client: c, sem: make(chan struct{}, 1)} }
 
@@ -250,7 +254,7 @@ func (c *Client) sendMessage(
 	}
 	cl := c.change("send", m.to.String())
 	cl.repeat, cl.bytes, cl.risk.needs, cl.throttled = repeat, len(m.payload), []hawser.AgentID{m.to}, true
-	cl.settledBy = hawser.ErrRequestMismatch
+	cl.settledBy = notSent
 	resp, err := hawserv1.NewMessagesClient(cl).Send(ctx, req)
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		err = &hawser.UnknownMessageError{Agent: m.to, ID: id, Err: err}

@@ -26,6 +26,9 @@ const (
 	// holds the real wake time, or noWake. The Python and TypeScript packages use the same format.
 	labelUnfinished = "hawser.unfinished"
 	noWake          = "none"
+	// labelUnfinishedMessage marks an unfinished step that a message has caused. The step is repeated
+	// before the wake time is handled.
+	labelUnfinishedMessage = "hawser.unfinished-message"
 	// inboxPage is the max number of messages that [Serve] reads from an agent's inbox at once.
 	inboxPage = 100
 )
@@ -41,6 +44,7 @@ var keptLabels = []string{
 type activation struct {
 	client.DueClaim
 
+	slots *slots
 	// clusterTime is the latest reading of the cluster's time, and readAt is the local time at which
 	// that reading arrived.
 	clusterTime, readAt time.Time
@@ -54,6 +58,10 @@ type activation struct {
 	// isWoken is true if the agent's wake time has come and the step that handles this wake-up has
 	// not ended yet.
 	isWoken bool
+	// handled is the wake time that a step has handled under this claim, in ms, or negative infinity.
+	handled float64
+	// isRead is true if the inbox had no message after lastRead at some time since the grant.
+	isRead bool
 	// newWake is the argument of the step's last call to SleepUntil, or nil.
 	newWake *time.Time
 
@@ -71,15 +79,14 @@ type activation struct {
 	isIgnoring bool
 }
 
-func newActivation(due client.DueClaim) *activation {
-	a := &activation{DueClaim: due, clusterTime: due.Time, readAt: time.Now()}
+func newActivation(due client.DueClaim, slots *slots) *activation {
+	a := &activation{DueClaim: due, slots: slots, clusterTime: due.Time, readAt: time.Now(), handled: math.Inf(-1)}
 	if retries, err := strconv.ParseInt(due.Head().Labels[hawser.LabelRetries], 10, 32); err == nil {
 		a.retries.Store(int32(max(retries, 0)))
 	}
 	a.saved(*due.Head())
-	wake, ok := a.wakeMillis()
-	a.isWoken = ok && wake <= float64(due.Time.UnixMilli())
 	if due.Checkpoint != nil {
+		a.isRead = !due.Checkpoint.MoreMessages
 		for _, m := range due.Checkpoint.Messages {
 			a.add(m)
 		}
@@ -139,11 +146,14 @@ func (a *activation) saveOptions(isMidStep bool) []client.SaveOption {
 	switch {
 	case a.newWake != nil && !a.newWake.IsZero():
 		labels[hawser.LabelWake] = strconv.FormatInt(max(a.newWake.Add(time.Millisecond-1).UnixMilli(), 0), 10)
-	case a.newWake != nil, a.isWoken && !isMidStep && ok && wake <= float64(a.Time.UnixMilli()):
+	case a.newWake != nil, a.isWoken && !isMidStep && ok && wake == a.handled:
 		delete(labels, hawser.LabelWake)
 	}
 	if isMidStep {
 		labels[labelUnfinished], labels[hawser.LabelWake] = cmp.Or(labels[hawser.LabelWake], noWake), "0"
+		if !a.isWoken {
+			labels[labelUnfinishedMessage] = "true"
+		}
 	}
 	if isMidStep || a.isIgnoring {
 		labels[hawser.LabelRetries] = strconv.Itoa(int(a.retries.Load()) + 1)
@@ -169,9 +179,11 @@ func (a *activation) read(ctx context.Context) error {
 			a.add(m)
 		}
 		if len(a.inbox) == inboxPage {
-			break
+			a.isRead = false
+			return nil
 		}
 	}
+	a.isRead = true
 	return nil
 }
 
@@ -183,7 +195,7 @@ func (a *activation) message(ctx context.Context) (m hawser.Message, err error) 
 			return m, err
 		}
 	}
-	if len(a.inbox) == 0 {
+	if wake, ok := a.wakeMillis(); len(a.inbox) == 0 || ok && a.newWake == nil && !a.isWoken && a.followsWake(wake) {
 		return m, ErrNoMessage
 	}
 	m, a.inbox = a.inbox[0], a.inbox[1:]
@@ -195,18 +207,44 @@ func (a *activation) message(ctx context.Context) (m hawser.Message, err error) 
 // each step.
 func (a *activation) hasWork(ctx context.Context) (bool, error) {
 	isFirst := a.steps == 0
-	a.isWoken, a.newWake = a.isWoken && isFirst, nil
-	switch {
-	case a.isWoken || a.isUnfinished:
+	a.isWoken, a.newWake = false, nil
+	if a.isUnfinished && a.Head().Labels[labelUnfinishedMessage] != "" {
 		return true, nil
-	case a.isIgnoring || a.labels[hawser.LabelListen] == "false":
-		return false, nil
-	case isFirst && len(a.inbox) == 0 && (a.Checkpoint == nil || a.Checkpoint.MoreMessages):
+	}
+	listens := a.labels[hawser.LabelListen] != "false"
+	if isFirst && listens && len(a.inbox) == 0 && !a.isRead {
 		if err := a.read(ctx); err != nil {
 			return false, err
 		}
 	}
-	return len(a.inbox) > 0 || isFirst && len(a.answers) > 0, nil
+	if wake, ok := a.wakeMillis(); ok && a.isWakeNext(wake, listens) {
+		if !math.IsInf(a.handled, -1) || wake > float64(a.Time.UnixMilli()) {
+			return false, nil // a claim handles one wake time, which has come before its grant
+		}
+		a.isWoken, a.handled = true, wake
+		return true, nil
+	}
+	return a.isUnfinished || listens && !a.isIgnoring && (len(a.inbox) > 0 || isFirst && len(a.answers) > 0), nil
+}
+
+// isWakeNext reports whether the wake time has come, and no message has arrived before it.
+func (a *activation) isWakeNext(wake float64, listens bool) bool {
+	isDue := wake <= float64(a.Time.UnixMilli())
+	switch {
+	case !listens:
+		return isDue
+	case isDue && a.retries.Load() > 0: // the step for the wake time is unfinished, or the last step has left its message unread
+		return true
+	case len(a.inbox) > 0:
+		return a.followsWake(wake)
+	}
+	return isDue && a.isRead
+}
+
+// followsWake reports whether the first message of a.inbox must wait for the step of a wake time. A
+// wake time that never advances yields to messages.
+func (a *activation) followsWake(wake float64) bool {
+	return wake > a.handled && float64(a.inbox[0].SentAt.UnixMilli()) >= wake
 }
 
 // unreadDelay returns the delay before the next step of an agent that ignores its messages.

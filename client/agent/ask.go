@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 )
 
 // Ask sends a question to another agent and waits for the answer until ctx ends. The question is
@@ -21,6 +22,8 @@ import (
 // If the other agent does not exist, the error matches hawser.ErrNotFound. A step that returns that
 // error, or the error of ctx, is retried ([Config].IsTransient).
 //
+// Under [Serve], a step that waits for an answer does not count against Service.Concurrency.
+//
 // Ask may be called concurrently with itself and with Effect, but not with other methods of the
 // turn. Transactions block until the step ends, unless the step calls Ask within [Turn.Wait].
 func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts ...client.MessageOption) (hawser.Message, error) {
@@ -29,6 +32,9 @@ func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts .
 		return hawser.Message{}, err
 	}
 	defer t.endAsking()
+	if a := t.ownership.served; a != nil {
+		ctx = stepping.OnAnswerWait(ctx, func() (func(), error) { return a.slots.beginAsking(a) })
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
 // Codec encodes and decodes an agent's state. It must be safe for concurrent use.
@@ -18,7 +20,8 @@ type Codec interface {
 	ContentType() string
 }
 
-// JSON is the default codec. When decoding, it ignores unknown fields.
+// JSON is the default codec. When decoding, it ignores unknown fields. [Run], [RunPool] and [Serve]
+// keep those fields in the saved state; with another codec they do not.
 var JSON Codec = jsonCodec{}
 
 type jsonCodec struct{}
@@ -34,27 +37,34 @@ type Migration struct {
 	Migrate  func(data []byte) ([]byte, error)
 }
 
-// SchemaError reports a version whose schema no migration converts to the schema of this build. A
-// newer build or another program wrote the version.
+// SchemaError reports an intact version that this build leaves unchanged, because a newer build or
+// another program wrote it. No migration converts the version's schema, the version does not decode,
+// or a step has made the place of an unknown field ambiguous.
 type SchemaError struct {
 	Agent        string
 	Version      uint64
 	Schema, Want string
+	// Err is the reason, or nil if a migration is missing.
+	Err error
 }
+
+// Unwrap returns Err.
+func (e *SchemaError) Unwrap() error { return e.Err }
 
 // Error implements error.
 func (e *SchemaError) Error() string {
+	if e.Err != nil {
+		return fmt.Sprintf("agent %q: version %d: %v", e.Agent, e.Version, e.Err)
+	}
 	return fmt.Sprintf("agent %q: version %d has schema %q, and there is no migration to schema %q; register a migration, or run the build that wrote the version",
 		e.Agent, e.Version, e.Schema, e.Want)
 }
 
-// badStateError reports content that is intact but that the agent cannot resume from.
+// badStateError reports a state that this build fully understands, and that Config.Check rejects.
 type badStateError struct{ error }
 
 // Unwrap returns the cause.
 func (e badStateError) Unwrap() error { return e.error }
-
-func badState(what string, err error) error { return badStateError{fmt.Errorf("%s: %w", what, err)} }
 
 // migrationPath returns the shortest chain of migrations from one schema to another, and reports
 // whether a chain exists.
@@ -79,28 +89,48 @@ func migrationPath(migrations []Migration, from, to string) ([]Migration, bool) 
 	return nil, false
 }
 
+// decoded is a state, and the stored fields that its type lacks.
+type decoded[S any] struct {
+	state   *S
+	unknown *unknown.Fields
+}
+
 // decode migrates, decodes and checks the content of a version. Its error is a badStateError or a
 // *SchemaError.
-func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (*S, error) {
+func decode[S any](cfg *Config[S], version uint64, schema string, data []byte) (d decoded[S], err error) {
 	steps, ok := migrationPath(cfg.Migrations, schema, cfg.Schema)
 	if !ok {
-		return nil, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
+		return d, &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema}
+	}
+	foreign := func(problem string, err error) error {
+		err = fmt.Errorf("%s: %w; run the program that wrote it, or add a migration", problem, err)
+		return &SchemaError{Agent: cfg.Name, Version: version, Schema: schema, Want: cfg.Schema, Err: err}
 	}
 	for _, m := range steps {
-		var err error
 		if data, err = m.Migrate(data); err != nil {
-			return nil, badState(fmt.Sprintf("migrate from schema %q to %q", m.From, m.To), err)
+			return d, foreign(fmt.Sprintf("it is intact, but this build cannot migrate it from schema %q to %q", m.From, m.To), err)
 		}
 	}
-	state := new(S)
-	if err := cfg.Codec.Decode(data, state); err != nil {
-		return nil, badState("decode", err)
+	if d, err = decodeState[S](cfg.Codec, data); err != nil {
+		return d, foreign("it is intact, but this build cannot decode it", err)
 	}
-	if cfg.Check == nil {
-		return state, nil
+	if cfg.Check != nil {
+		err = cfg.Check(d.state)
 	}
-	if err := cfg.Check(state); err != nil {
-		return nil, badState("check", err)
+	switch {
+	case err == nil:
+		return d, nil
+	case d.unknown != nil:
+		return d, foreign("it has fields that this build does not know, and the check rejected the state", err)
 	}
-	return state, nil
+	return d, badStateError{fmt.Errorf("check: %w", err)}
+}
+
+func decodeState[S any](codec Codec, data []byte) (d decoded[S], err error) {
+	if codec == JSON {
+		d.state, d.unknown, err = unknown.Decode[S](data)
+		return d, err
+	}
+	d.state = new(S)
+	return d, codec.Decode(data, d.state)
 }

@@ -46,10 +46,11 @@
 //
 // # Restoring
 //
-// Run restores the newest intact version that decodes and passes the agent's own check. If that
-// version is not the head, Run rolls the agent back to it, which adds a new version and records an
-// event. The skipped versions stay in the history, and the newest of them is pinned.
+// Run restores the newest version. If that version is damaged or fails the agent's own check, Run
+// rolls the agent back to the newest valid version, which adds a new version and records an event.
+// The skipped versions stay in the history, and the newest of them is pinned.
 //
-// A version whose schema no migration can convert is not damaged: another build wrote it. Run then
-// fails with a *SchemaError and writes nothing.
+// An intact version that does not decode, or whose schema no migration converts, belongs to another
+// build. Run then fails with a *SchemaError and writes nothing. With the codec [JSON], each save
+// keeps the stored fields that the state's type lacks. Remove a field with a [Migration].
 package agent

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/client/internal/unknown"
 	"github.com/hawserdb/hawser/client/internal/watchdog"
 	"github.com/hawserdb/hawser/internal/async"
 )
@@ -38,8 +39,10 @@ type ownership[S any] struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context //nolint:containedctx // is canceled when this process stops owning the agent, which stops the goroutines in tasks
 	state  *S              // guarded by lock
-	staged staged[S]       // changes staged by the transaction that holds the lock
-	saving chan struct{}   // a semaphore of size one that serializes saves
+	// unknown holds the stored fields that the type of state lacks; guarded by lock.
+	unknown *unknown.Fields
+	staged  staged[S]     // changes staged by the transaction that holds the lock
+	saving  chan struct{} // a semaphore of size one that serializes saves
 	// unsettled is the last save if the outcome of that save is unknown, and otherwise nil. The
 	// saving semaphore guards the field.
 	unsettled *attempt[S]
@@ -88,10 +91,11 @@ func (r *runner[S]) restoreAndRun(ctx, owned context.Context, claim *client.Clai
 	owned, cancel := context.WithCancelCause(owned)
 	t := &ownership[S]{
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), lock: newStateLock(), inbox: make(chan delivery),
-		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
+		ctx: owned, quit: cancel, state: found.state, unknown: found.unknown,
+		saving: make(chan struct{}, 1), pending: pendingSave{since: time.Now()},
 	}
 	if found.version == 0 { // encode the initial state now: the step may modify it, and Config.New may not return the same state again
-		t.kept.state, _ = t.encode(found.state) // if encoding fails, savedState reports the error later
+		t.kept.state, _ = t.encode(found.state, nil) // if encoding fails, savedState reports the error later
 	}
 	defer t.closeStream()
 	defer t.tasks.Wait()
@@ -207,7 +211,10 @@ func (t *ownership[S]) doStep(ctx, owned context.Context) (done bool, err error)
 // finish records the result of a step, and reports whether a save is due. If last is true, the next
 // version marks the agent as finished.
 func (t *ownership[S]) finish(turn *Turn[S], last bool) (due bool, err error) {
-	data, err := t.encode(turn.State)
+	data, err := t.encode(turn.State, t.unknown)
+	if err == nil && t.unknown != nil { // the next step changes this state
+		t.unknown, err = unknown.Find(data, turn.State)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -228,14 +235,18 @@ func (t *ownership[S]) carried() load {
 	return t.pending.load
 }
 
-// encode encodes the state into bytes that later changes to the state do not affect.
-func (t *ownership[S]) encode(state *S) ([]byte, error) {
+// encode encodes the state and its unknown fields into bytes that later changes to the state do not
+// affect.
+func (t *ownership[S]) encode(state *S, fields *unknown.Fields) ([]byte, error) {
 	data, err := t.cfg.Codec.Encode(state)
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
 	}
 	if t.cfg.Codec != JSON { // another codec may return bytes that alias the state
 		data = slices.Clone(data)
+	}
+	if data, err = fields.Add(data, state); err != nil {
+		return nil, &SchemaError{Agent: t.cfg.Name, Version: t.claim.Agent().Head(), Schema: t.cfg.Schema, Want: t.cfg.Schema, Err: err}
 	}
 	return data, nil
 }
@@ -304,7 +315,7 @@ func (t *ownership[S]) saveFinished(ctx context.Context) error {
 
 // saveNow saves the state of a turn in the middle of its step.
 func (t *ownership[S]) saveNow(ctx context.Context, turn *Turn[S]) (hawser.Version, error) {
-	data, err := t.encode(turn.State)
+	data, err := t.encode(turn.State, t.unknown)
 	if err != nil {
 		return hawser.Version{}, err
 	}
@@ -381,10 +392,10 @@ func (t *ownership[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version,
 			return v, nil
 		}
 		isAbsent := transient.Absent(err) && t.cfg.IsTransient(err) && !isClosed(t.stopping)
-		if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
+		if outcome, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
 			// Retry with the same request ID, because a save with a new ID could consume and send
 			// the messages a second time.
-			a.opts, a.unknown = append(slices.Clip(a.opts), client.WithRequestID(unknown.RequestID)), true
+			a.opts, a.unknown = append(slices.Clip(a.opts), client.WithRequestID(outcome.RequestID)), true
 		} else if !isAbsent && !transient.Is(err) {
 			if a.unknown && ctx.Err() != nil {
 				t.unsettled = a

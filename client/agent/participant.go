@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/unknown"
 )
 
 // Participant defines how the agent takes part in transactions. Transactions run between steps, and
@@ -50,6 +51,8 @@ type snapshot struct {
 type staged[S any] struct {
 	saved []byte // the encoded state that becomes the agent's next version
 	state *S     // the state from which the agent's steps continue
+	// unknown holds the unknown fields of state.
+	unknown *unknown.Fields
 }
 
 // prepare waits until the step ends or starts to wait, then calls Participant.Prepare and stages
@@ -77,17 +80,14 @@ func (t *ownership[S]) prepare(ctx context.Context, req client.TxnRequest) (next
 	if err != nil {
 		return nil, err
 	}
-	state, err := t.change(ctx, saved, req)
-	if err == nil && state != nil {
-		next, err = t.encode(state)
-	}
-	if err == nil && unsaved != nil {
-		state, err = t.changeUnsaved(ctx, unsaved, req)
+	changed, err := t.change(ctx, saved, req)
+	if next = changed.saved; err == nil && unsaved != nil {
+		changed, err = t.changeUnsaved(ctx, unsaved, req)
 	}
 	if err != nil {
 		return nil, err
 	}
-	t.staged = staged[S]{next, state}
+	t.staged = staged[S]{next, changed.state, changed.unknown}
 	return next, nil
 }
 
@@ -97,7 +97,7 @@ func (t *ownership[S]) bases(ctx context.Context) (saved, unsaved []byte, err er
 	if saved, err = t.savedState(ctx); err != nil || !t.stepWaiting {
 		return saved, nil, err
 	}
-	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
+	if unsaved, err = t.encode(t.state, t.unknown); err != nil || bytes.Equal(saved, unsaved) {
 		return saved, nil, err
 	}
 	return saved, unsaved, t.saveFirst(ctx) // create a first version, so that the agent survives the death of this process
@@ -113,17 +113,17 @@ func (t *ownership[S]) savedState(ctx context.Context) ([]byte, error) {
 	case head == kept.version && kept.state != nil:
 		return kept.state, nil
 	case head == 0:
-		return t.encode(t.cfg.New())
+		return t.encode(t.cfg.New(), nil)
 	}
 	cp, err := t.claim.Restore(ctx, client.AtVersion(head))
 	if err != nil {
 		return nil, err
 	}
-	state, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
+	d, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
 	if err != nil {
 		return nil, err
 	}
-	return t.encode(state)
+	return t.encode(d.state, d.unknown)
 }
 
 // keep caches the state of a version, so that the next transaction need not restore it.
@@ -136,24 +136,30 @@ func (t *ownership[S]) keep(version uint64, state []byte) {
 	t.kept = snapshot{version, state}
 }
 
-// change returns the result of applying a transaction to a state, or nil for no change.
-func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
-	state := new(S)
-	if err := t.cfg.Codec.Decode(bytes.Clone(data), state); err != nil { // a codec may keep the bytes
-		return nil, err
+// change returns the result of applying a transaction to a state. The result is zero for no change.
+func (t *ownership[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (next staged[S], err error) {
+	before, err := decodeState[S](t.cfg.Codec, bytes.Clone(data)) // a codec may keep the bytes
+	if err != nil {
+		return next, err
 	}
-	return t.cfg.Participant.Prepare(ctx, state, req)
+	if next.state, err = t.cfg.Participant.Prepare(ctx, before.state, req); err != nil || next.state == nil {
+		return staged[S]{}, err
+	}
+	if next.saved, err = t.encode(next.state, before.unknown); err == nil && before.unknown != nil {
+		next.unknown, err = unknown.Find(next.saved, next.state)
+	}
+	return next, err
 }
 
 // changeUnsaved applies a transaction to the unsaved state of a waiting step. Prepare has already
 // accepted the transaction for the saved state. If Prepare now votes no, changeUnsaved calls
 // Rollback to undo the first call's external work, because an agent that votes no is never notified
 // of the decision.
-func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
+func (t *ownership[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (staged[S], error) {
 	state, err := t.change(ctx, data, req)
 	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
 		if err := rollback(ctx, req.ID); err != nil {
-			return nil, err
+			return staged[S]{}, err
 		}
 	}
 	return state, err
@@ -207,7 +213,7 @@ func (t *ownership[S]) commit(ctx context.Context, id hawser.TxnID, version uint
 		t.keep(version, t.staged.saved)
 	}
 	if t.staged.state != nil {
-		t.state = t.staged.state
+		t.state, t.unknown = t.staged.state, t.staged.unknown
 	}
 	if commit := t.cfg.Participant.Commit; commit != nil {
 		if err := commit(ctx, id, version); err != nil {

@@ -16,20 +16,21 @@ import (
 
 // restored is the state from which an agent resumes.
 type restored[S any] struct {
-	state   *S
+	decoded[S]
+
 	version uint64
 	effects []hawser.Effect
 	// finished is true if the agent has no steps left to run.
 	finished bool
 }
 
-// restore returns the newest valid state. If that state is not the head, restore rolls the agent
-// back to it.
+// restore returns the newest state. If that state is damaged or fails the check, restore rolls the
+// agent back to the newest valid version.
 func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[S], error) {
 	head, err := r.head(ctx, claim)
 	if errors.Is(err, hawser.ErrNotFound) {
 		r.emit(Event{Kind: Restored})
-		return restored[S]{state: r.cfg.New()}, nil
+		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}}, nil
 	}
 	bad := err
 	if err == nil && r.isFinished(head.Version) {
@@ -38,15 +39,21 @@ func (r *runner[S]) restore(ctx context.Context, claim *client.Claim) (restored[
 	}
 	if err == nil && r.served != nil && isPlaceholder(head.Version) {
 		r.emit(Event{Kind: Restored, Version: head.Version.Number})
-		return restored[S]{state: r.cfg.New(), version: head.Version.Number, effects: head.Effects}, nil
+		return restored[S]{decoded: decoded[S]{state: r.cfg.New()}, version: head.Version.Number, effects: head.Effects}, nil
 	}
 	if err == nil {
 		state, err := decode(r.cfg, head.Version.Number, head.Version.Schema, head.State)
 		if err == nil {
 			r.emit(Event{Kind: Restored, Version: head.Version.Number})
-			return restored[S]{state: state, version: head.Version.Number, effects: head.Effects}, nil
+			return restored[S]{decoded: state, version: head.Version.Number, effects: head.Effects}, nil
 		}
 		bad = err
+	}
+	if foreign, ok := errors.AsType[*SchemaError](bad); ok {
+		if foreign.Err != nil {
+			r.reportBad(ctx, foreign.Version, bad)
+		}
+		return restored[S]{}, bad
 	}
 	if !isDamaged(bad) {
 		return restored[S]{}, bad
@@ -72,8 +79,9 @@ func isPlaceholder(v hawser.Version) bool {
 // isDamaged reports whether err is specific to one version, so that an older version may still be
 // usable.
 func isDamaged(err error) bool {
-	_, own := errors.AsType[badStateError](err)
-	return own || errors.Is(err, hawser.ErrCorrupt)
+	_, isRejected := errors.AsType[badStateError](err)
+	_, isForeign := errors.AsType[*SchemaError](err)
+	return isRejected || !isForeign && errors.Is(err, hawser.ErrCorrupt)
 }
 
 // walkBack searches the agent's history for the newest valid version, and rolls the agent back to
@@ -138,7 +146,7 @@ func (r *runner[S]) rollBack(ctx context.Context, claim *client.Claim, good, new
 		return restored[S]{}, err
 	}
 	r.emit(Event{Kind: Restored, Version: cp.Version.Number})
-	return restored[S]{state: state, version: cp.Version.Number, effects: cp.Effects}, nil
+	return restored[S]{decoded: state, version: cp.Version.Number, effects: cp.Effects}, nil
 }
 
 // begin records the agent's head version before this process starts to wait for the claim. If a

@@ -182,7 +182,7 @@ func TestRun_StepFails(t *testing.T) {
 	})
 }
 
-// Claim: if a state cannot be decoded or fails the check, Run rolls back to the newest valid state
+// Claim: if a state fails the check, Run rolls back to the newest valid state
 // by creating a new version. The bad versions remain, and the newest of them is pinned.
 func TestRun_WalksBack(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
@@ -198,7 +198,7 @@ func TestRun_WalksBack(t *testing.T) {
 		if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil { // versions 1 to 4
 			t.Fatal(err)
 		}
-		for _, bad := range []string{`{"N":-5}`, `{"N":`} {
+		for _, bad := range []string{`{"N":-5}`, `{"N":-6}`} {
 			if _, err := c.Agent("a").Save(t.Context(), []byte(bad), client.Overwrite(), client.Force()); err != nil {
 				t.Fatal(err)
 			}
@@ -224,12 +224,12 @@ func TestRun_WalksBack(t *testing.T) {
 func TestRun_NoValidVersion(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		if _, err := c.Agent("a").Save(t.Context(), []byte("no JSON")); err != nil {
+		if _, err := c.Agent("a").Save(t.Context(), []byte("{}")); err != nil {
 			t.Fatal(err)
 		}
-		cfg, _ := config("a")
+		cfg, _ := config("a", func(c *agent.Config[tally]) { c.Check = func(*tally) error { return errors.New("never") } })
 		err := agent.Run(t.Context(), c, cfg, upTo(3))
-		if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "decode") {
+		if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "check") {
 			t.Fatalf("ended with %v", err)
 		}
 		if a, err := c.Agent("a").Show(t.Context()); err != nil || a.Head != 1 {

@@ -23,6 +23,7 @@ type Service[S any] struct {
 	// Prefix selects the agents, in whole segments of their names. Required.
 	Prefix string
 	// Concurrency is the max number of agents that this call runs at once. If zero, it is 100.
+	// Up to 500 more steps, or Concurrency more if that is higher, may wait in [Turn.Ask].
 	Concurrency int
 	// Config applies to every agent. Name, Every, Anomalies and Participant must be unset. Once,
 	// Interval, Priority, IsTransient and WaitForResolution have no effect. OnEvent and Report are
@@ -43,10 +44,11 @@ const (
 // reaches its wake time, Serve claims the agent, runs and saves its steps, and releases it. An idle
 // agent needs no goroutine, claim or connection. Any number of processes can serve one prefix.
 //
-// A step either handles the wake time ([Turn.Woke]) or takes a message ([Turn.Message]). It sets the
-// next wake time with [Turn.SleepUntil] or [Turn.SleepFor]. After a step returns [Done], the agent
-// never runs again. A message with [client.CreateRecipient] creates an agent, which starts from
-// Config.New. Every save keeps the agent's queue and limit labels, such as hawser.LabelLimit.
+// A step either handles the wake time ([Turn.Woke]) or takes a message ([Turn.Message]), in the
+// order of the cluster's clock. It sets the next wake time with [Turn.SleepUntil] or
+// [Turn.SleepFor]. After a step returns [Done], the agent never runs again. A message with
+// [client.CreateRecipient] creates an agent, which starts from Config.New.
+// Every save keeps the agent's queue and limit labels, such as hawser.LabelLimit.
 //
 // If a step fails, panics or hangs (see Config.StepLimit), its changes are discarded. The cluster
 // retries the agent after 1 s, with a backoff of up to a minute. Repeated crashes add the same
@@ -63,23 +65,22 @@ func Serve[S any](ctx context.Context, c *client.Client, s Service[S], step Step
 	defer agents.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	busy := make(chan struct{}, s.Concurrency) // one element for each running agent
+	slots := newSlots(s.Concurrency)
 	for {
-		select {
-		case busy <- struct{}{}:
-			<-busy // free the slot again; only this goroutine fills slots, so there is still room for an agent afterward
-		case <-ctx.Done():
+		free := slots.awaitFree(ctx)
+		if free == 0 {
 			return nil
 		}
-		claims, err := s.claim(ctx, c, min(cap(busy)-len(busy), hawser.MaxDueClaims))
+		claims, err := s.claim(ctx, c, min(free, hawser.MaxDueClaims))
 		if err != nil {
 			return err
 		}
 		for _, due := range claims {
-			busy <- struct{}{}
+			a := newActivation(due, slots)
+			release := slots.take(a)
 			agents.Go(func() {
-				defer func() { <-busy }()
-				s.activate(ctx, c, due, step)
+				defer release()
+				s.activate(ctx, c, a, step)
 			})
 		}
 	}
@@ -124,12 +125,12 @@ func (s *Service[S]) claim(ctx context.Context, c *client.Client, n int) ([]clie
 }
 
 // activate runs the steps of a due agent, and releases the agent.
-func (s *Service[S]) activate(ctx context.Context, c *client.Client, due client.DueClaim, step Step[S]) {
+func (s *Service[S]) activate(ctx context.Context, c *client.Client, a *activation, step Step[S]) {
+	due, cfg := a.DueClaim, s.Config
 	if due.Reason == hawser.DueExpired && due.Failures > 1 { // the agent's claims have expired repeatedly, so its step may be crashing processes; postpone it, so that other agents run first
 		releaseFor(ctx, due.Claim, failureDelay(nil, due.Failures-2))
 		return
 	}
-	a, cfg := newActivation(due), s.Config
 	cfg.Name = due.Agent().ID().Name
 	// A hung step may never return. The claim is therefore ended by whichever comes first: the
 	// goroutine that detects the hang, or this goroutine when the run returns.

@@ -1,0 +1,171 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package unknown
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	reasonEqual    = "the step moved or removed one of several equal objects"
+	reasonReplaced = "the step replaced its object, or removed that object and added a similar one"
+)
+
+// matcher pairs the objects of a state before and after a step.
+type matcher struct {
+	olds, news []*node
+	// sources holds the predecessor of each new object that has one.
+	sources map[*node]*node
+	// taken holds the old objects that have a successor. The value is true if a pointer proves it.
+	taken map[*node]bool
+}
+
+// match returns the predecessor of each object in after that has one. It fails if an unknown field
+// might be misplaced.
+func match(before, after *node) (map[*node]*node, error) {
+	m := &matcher{olds: before.tree, news: after.tree, sources: map[*node]*node{}, taken: map[*node]bool{}}
+	if before.isObject() && after.isObject() {
+		m.sources[after], m.taken[before] = before, true
+	}
+	m.pairPointers()
+	if err := m.pairEqual(func(n *node) string { return n.slot + n.text }); err != nil {
+		return nil, err
+	}
+	if err := m.pairEqual(func(n *node) string { return n.text }); err != nil {
+		return nil, err
+	}
+	slots, names := map[string]bool{}, map[string]bool{} // of the new objects that may be changed copies
+	for _, n := range m.freeNews(m.news) {
+		slots[n.slot] = true
+		for name := range n.members {
+			names[name] = true
+		}
+	}
+	if err := m.pairPlaces(); err != nil {
+		return nil, err
+	}
+	for _, old := range m.freeOlds(m.olds) {
+		if slots[old.slot] || slices.ContainsFunc(old.children, func(n *node) bool { return names[n.name] }) {
+			if err := m.check(reasonReplaced, old); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return m.sources, nil
+}
+
+func (m *matcher) freeOlds(olds []*node) []*node {
+	return slices.DeleteFunc(slices.Clone(olds), func(old *node) bool { _, ok := m.taken[old]; return ok })
+}
+
+func (m *matcher) freeNews(news []*node) []*node {
+	return slices.DeleteFunc(slices.Clone(news), func(n *node) bool { return m.sources[n] != nil })
+}
+
+// check returns an error if one of the old objects contains an unknown field that no pointer locates.
+func (m *matcher) check(reason string, olds ...*node) error {
+	for _, old := range olds {
+		for _, inner := range old.tree {
+			if inner.unknown != nil && !m.taken[inner] {
+				return &AmbiguousError{inner.path + "." + inner.unknown[0].name, reason}
+			}
+		}
+	}
+	return nil
+}
+
+// pairPointers pairs the objects that have the same pointer. A pointer that the old state has twice
+// identifies neither object.
+func (m *matcher) pairPointers() {
+	byPointer := map[any][]*node{}
+	for _, old := range m.olds {
+		if old.pointer != nil {
+			byPointer[old.pointer] = append(byPointer[old.pointer], old)
+		}
+	}
+	byPlace := map[place]*node{}
+	for _, n := range m.news {
+		if olds := byPointer[n.pointer]; len(olds) == 1 {
+			m.sources[n], m.taken[olds[0]] = olds[0], true
+		}
+		byPlace[n.place] = n
+	}
+	for _, old := range m.olds { // an unchanged variable behind such a pointer may have another index in a list
+		if n := byPlace[old.place]; old.place.from != nil && n != nil && n.text == old.text && old.pointer == nil {
+			m.pairTrees(old, n)
+		}
+	}
+}
+
+// pairEqual pairs equal objects that have the same key. Outer objects come first.
+func (m *matcher) pairEqual(key func(*node) string) error {
+	olds := slices.SortedStableFunc(slices.Values(m.freeOlds(m.olds)), func(a, b *node) int { return len(b.text) - len(a.text) })
+	originals, copies := groupBy(olds, key), groupBy(m.freeNews(m.news), key)
+	for _, first := range olds {
+		before, after := m.freeOlds(originals[key(first)]), m.freeNews(copies[key(first)])
+		if delete(originals, key(first)); len(before) == 0 || len(after) == 0 {
+			continue
+		}
+		byPath := groupBy(after, func(n *node) string { return n.path })
+		if !slices.ContainsFunc(before, func(old *node) bool { return byPath[old.path] == nil }) {
+			for i, old := range before {
+				after[i] = byPath[old.path][0]
+			}
+		} else if len(after) > len(before) || len(groupBy(before, unknownText)) > 1 {
+			if err := m.check(reasonEqual, before...); err != nil {
+				return err
+			}
+		}
+		for i := range min(len(before), len(after)) {
+			m.pairTrees(before[i], after[i])
+		}
+	}
+	return nil
+}
+
+// pairTrees pairs two equal objects, and the objects in them.
+func (m *matcher) pairTrees(old, n *node) {
+	for i, inner := range old.tree {
+		if m.sources[n.tree[i]] == nil {
+			m.sources[n.tree[i]] = inner
+		}
+		m.taken[inner] = m.taken[inner] // adds the key, and keeps a pointer's proof
+	}
+}
+
+// unknownText returns a text that is equal for equal objects with the same unknown fields.
+func unknownText(old *node) string {
+	var text strings.Builder
+	for i, inner := range old.tree {
+		for _, field := range inner.unknown {
+			fmt.Fprintf(&text, "%d%q%s,", i, field.name, field.text)
+		}
+	}
+	return text.String()
+}
+
+// pairPlaces pairs each changed struct or map with the previous value of its variable.
+func (m *matcher) pairPlaces() error {
+	byPlace := map[place]*node{}
+	for _, old := range m.olds {
+		if old.place.path != "" && old.pointer == nil {
+			byPlace[old.place] = old
+		}
+	}
+	for _, n := range m.freeNews(m.news) {
+		old := byPlace[n.place]
+		if old == nil || n.pointer != nil {
+			continue
+		}
+		if _, isMoved := m.taken[old]; isMoved { // the step either moved the old value, or copied it before a change
+			if err := m.check("the step changed its object, and has an unchanged copy elsewhere", old); err != nil {
+				return err
+			}
+		}
+		m.sources[n], m.taken[old] = old, false
+	}
+	return nil
+}
