@@ -39,22 +39,31 @@ class Count:
     steps: int
 
 
-def test_run_goes_back_to_a_version_that_it_can_use(hawser: testing.Server, agent: Agent) -> None:
+@pytest.mark.parametrize("state", ["no count", b"\xff", [1, 2], {}])
+def test_run_leaves_an_intact_version_that_does_not_decode(hawser: testing.Server, agent: Agent, state: Any) -> None:
     agent.save(Count(7))
-    agent.save("no count")
-    agent.save(b"\xff")
+    agent.save(state)
+    with pytest.raises(HawserError, match=r"version 2 .* is intact, but this build cannot decode it") as raised:
+        hawser.run(agent.name, lambda _: Done, start=Count(0))
+    assert raised.value.code == "schema"
+    assert (agent.show().head, agent.show().owner) == (2, "")
 
-    def step(turn: Turn[Count]) -> None:
-        turn.state.steps += 1
-        raise Done
 
-    assert hawser.run(agent.name, step, start=Count(0)) == Count(8)
-    assert [(v.number, v.pinned) for v in agent.versions(limit=3)] == [(5, False), (4, False), (3, True)]
-    other = hawser.agent(agent.name + "/bad")
-    other.save("no count")
-    with pytest.raises(Corrupt, match="nothing was written"):
-        hawser.run(other.name, step, start=Count(0))
-    assert other.show().head == 1
+@pytest.mark.parametrize(
+    ("state", "schema", "problem"),
+    [
+        ({"steps": -1, "may_be_negative": True}, "", "has fields that this build does not know, and the check rejected"),
+        ("no count", "", "is intact, but this build cannot decode it"),
+        (Count(8), "count/2", "has schema 'count/2', and there is no migration from it to ''"),
+    ],
+)
+def test_a_rollback_passes_no_version_of_another_build(hawser: Hawser, agent: Agent, state: Any, schema: str, problem: str) -> None:
+    agent.save(Count(7))
+    agent.save(state, schema=schema)
+    agent.save(Count(-1))
+    with pytest.raises(HawserError, match=f"version 2 .* {problem}"):
+        hawser.run(agent.name, lambda _: Done, start=Count(0), check=lambda state: state.steps > 0)
+    assert agent.show().head == 3
 
 
 def test_watches(hawser: testing.Server, agent: Agent) -> None:
@@ -112,7 +121,7 @@ def test_run_goes_back_to_a_version_that_the_check_accepts(hawser: testing.Serve
     assert hawser.run(agent.name, lambda _: Done, start={"notes": []}, check=check) == {"notes": ["good"]}
     with pytest.raises(Corrupt, match="nothing was written"):
         hawser.run(agent.name, lambda _: Done, start={}, check=lambda _: False)
-    assert agent.show().head == 6
+    assert [(v.number, v.pinned) for v in agent.versions(limit=3)] == [(6, False), (5, False), (4, True)]
 
 
 def test_a_check_that_cannot_finish_rolls_nothing_back(hawser: testing.Server, agent: Agent) -> None:
@@ -131,7 +140,8 @@ def test_a_list_is_no_dataclass_with_defaults(hawser: testing.Server, agent: Age
     kind = dataclasses.make_dataclass("Defaults", [("steps", int, 0)])
     agent.save(kind(7))
     agent.save([1, 2])
-    assert hawser.run(agent.name, lambda _: Done, start=kind()) == kind(7)
+    with pytest.raises(HawserError, match="requires a JSON object"):
+        hawser.run(agent.name, lambda _: Done, start=kind())
 
 
 def test_undeletes_and_purges(hawser: testing.Server, agent: Agent) -> None:

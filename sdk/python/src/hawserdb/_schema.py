@@ -27,9 +27,8 @@ class StateSchema:
         """Decode a state for a step."""
         return _state.decode(data, self.content_type, self.kind)
 
-    def verify(self, data: bytes) -> None:
-        """Raise Invalid if a state does not decode, or if the program's check rejects it."""
-        state = self.decode(data)
+    def verify(self, state: Any) -> None:
+        """Raise Invalid if the program's check rejects a decoded state. The check may change the state."""
         try:
             is_refused = self.check is not None and (result := self.check(state)) is not None and not result
         except Exception as error:

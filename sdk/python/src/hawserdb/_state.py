@@ -168,6 +168,8 @@ def convert(value: Any, kind: Any) -> Any:
         return _FROM_TEXT[kind](value)
     if origin in (typing.Union, types.UnionType):
         return _convert_union(value, args)
+    if origin in (list, tuple) and isinstance(value, (str, Mapping)):
+        raise TypeError(f"a {origin.__name__} requires a JSON array, not {type(value).__name__}")
     if origin is list:
         return [convert(item, args[0]) for item in value]
     if origin is tuple:

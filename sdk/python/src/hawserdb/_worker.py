@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import collections
 import concurrent.futures
+import contextlib
 import inspect
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from . import _state
@@ -18,7 +20,7 @@ from ._scrub import scrub
 from ._takeover import log_loss
 from ._wake import checked_prefix
 from .calls import in_thread
-from .errors import Invalid
+from .errors import Invalid, Unavailable
 from .health import HealthMonitor
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
@@ -31,6 +33,8 @@ STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
 POLL = 0.1  # seconds between two checks for a stop; a signal handler must not set an event on which its own thread waits
 # A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such threads are limited.
 MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
+# The steps that may wait for answers without a slot, unless the concurrency is higher. Each has a connection and a thread.
+MAX_ASKING = 500
 
 
 class Worker:
@@ -69,6 +73,7 @@ class Worker:
         self._changed = threading.Condition()
         self._running: set[Grant] = set()
         self._stuck: set[Grant] = set()
+        self._asking = collections.Counter[Grant]()  # the open questions of each step that waits for an answer
         self._is_stopped = False
 
     def run(self, should_stop: Callable[[], bool]) -> None:
@@ -111,7 +116,27 @@ class Worker:
         concurrent.futures.wait(releases, 2 * self._ttl)
 
     def _free(self) -> int:
-        return self._concurrency - len(self._running) - max(len(self._stuck) - MAX_STUCK, 0)
+        busy = len(self._running) - len(self._running.intersection(self._asking))
+        return self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0)
+
+    @contextlib.contextmanager
+    def _without_slot(self, grant: Grant) -> Iterator[None]:
+        """Free the slot of a step while it waits for an answer, because the recipient may need that slot.
+
+        The step then continues without waiting for a slot: it may hold a lock that the other steps need.
+        """
+        with self._changed:
+            if grant not in self._asking and len(self._asking) >= (limit := max(MAX_ASKING, self._concurrency)):
+                raise Unavailable(f"{limit} steps of this worker already wait for answers; a retry of the step gets its answer")
+            self._asking[grant] += 1
+            self._changed.notify_all()
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._asking[grant] -= 1
+                if not self._asking[grant]:
+                    del self._asking[grant]
 
     def _claim_all(self) -> None:
         while True:
@@ -164,7 +189,7 @@ class Worker:
         """Return the seconds to postpone the agent, or None."""
         runner = None
         try:
-            runner = DueRunner(grant, self._step, **self._options)
+            runner = DueRunner(grant, self._step, lambda: self._without_slot(grant), **self._options)
             return await runner.serve(lambda: self._is_stopped)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:

@@ -549,12 +549,13 @@ class Agent:
         """Return the next message as receive does, without advancing the handle's position in the inbox."""
         end, after = None if timeout is None else now() + timeout, self._taken
         while True:
-            messages = await self._await_inbox(after, self._poll if end is None else min(max(end - now(), 0), self._poll))
+            remaining = math.inf if end is None else max(end - now(), 0)
+            messages = await self._await_inbox(after, min(remaining, self._poll))
             for message in messages:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
-            if not messages and end is not None and now() >= end:
+            if not messages and remaining <= self._poll:  # only a read that lasts until the deadline shows that nothing came
                 return None
 
     def _inbox(self, after: int, wait: float) -> list[Message]:

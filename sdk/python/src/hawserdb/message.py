@@ -26,6 +26,8 @@ ANSWER_TO = "hawser.answer-to"  # the label of a question: the agent that waits 
 ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
 # Errors after which the session's next sequence number may be used up, or the session may have expired.
 IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
+# Part of the error for a sequence number that is too high. Nodes report it with no code of its own.
+GAP = "would leave a gap after message"
 
 
 @dataclass(frozen=True)
@@ -121,9 +123,10 @@ class Sender:
             try:
                 return self._next(agent, data, headers, create)
             except HawserError as error:
-                if error.code != "request_expired" or not is_old:
+                # A session expires after a day without use. A restore from a backup sets its sequence number back.
+                if not is_old or (error.code != "request_expired" and GAP not in error.detail):
                     raise
-            return self._next(agent, data, headers, create)  # a session expires after a day without use
+            return self._next(agent, data, headers, create)
 
     def _next(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
         """Send a message with the session's next sequence number. A rejected message does not use up a number."""
@@ -131,7 +134,7 @@ class Sender:
         try:
             answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)
         except BaseException as error:
-            if not isinstance(error, HawserError) or error.code in IN_DOUBT:
+            if not isinstance(error, HawserError) or error.code in IN_DOUBT or GAP in error.detail:
                 self._session, self._sequence = secrets.token_hex(16), 0
             if isinstance(error, NotFound):
                 error.agent = agent

@@ -8,6 +8,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import hashlib
+import math
 import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -40,6 +41,8 @@ class Questions:
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
+        self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
+        """Encloses the wait for an answer, after the question was sent."""
 
     async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
         """Send a question, and return the answer, or None after the timeout."""
@@ -53,32 +56,31 @@ class Questions:
         what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
         session = hashlib.sha256(f"{what} {own._last_save} {self._answered[what]}".encode()).hexdigest()[:32]
         self._sessions.add(session)
-        end = None if timeout is None else now() + timeout
-        after, is_sent = 0, False
-        while True:
-            remaining = (
-                0.0
-                if not is_sent
-                else min(POLL_INTERVAL, own._poll)
-                if end is None
-                else min(max(end - now(), 0), POLL_INTERVAL, own._poll)
-            )
-            messages = await own._await_inbox(after, remaining)
-            for message in messages:
-                after = message.number
-                if ANSWERS in message.labels:
-                    self._seen.add(after)
-                if message.labels.get(ANSWERS) == f"{session}-1":
-                    self._answered[what] += 1
-                    return message
-            if messages:
-                continue
-            if is_sent and end is not None and now() >= end:
-                return None
-            self._check_answerer(to)
-            if not is_sent:
-                self._send(to, payload, session)
-                is_sent = True
+        end, after = math.inf if timeout is None else now() + timeout, 0
+
+        async def find(wait: float) -> Message | None:
+            nonlocal after
+            while messages := await own._await_inbox(after, wait):
+                for message in messages:
+                    after, wait = message.number, 0
+                    if ANSWERS in message.labels:
+                        self._seen.add(after)
+                    if message.labels.get(ANSWERS) == f"{session}-1":
+                        self._answered[what] += 1
+                        return message
+            return None
+
+        if answer := await find(0):
+            return answer
+        self._check_answerer(to)
+        self._send(to, payload, session)
+        with self.waiting():
+            while (remaining := end - now()) > 0:
+                if answer := await find(min(remaining, POLL_INTERVAL, own._poll)):
+                    return answer
+                if now() < end:
+                    self._check_answerer(to)
+        return await find(0)  # an answer may have arrived in time while this process was paused or disconnected
 
     def _send(self, to: str, payload: bytes, session: str) -> None:
         """Send a question. The session id deduplicates a question that was already sent."""

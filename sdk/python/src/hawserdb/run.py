@@ -22,6 +22,7 @@ from ._schema import StateSchema
 from ._scrub import scrub
 from ._takeover import log_loss, log_takeover
 from ._turn_stream import TurnStream
+from ._unknown import UnknownFields
 from ._waits import Flag, block, can_suspend, resolve
 from .agent import Owned
 from .effect import Policy, Scalar
@@ -71,6 +72,12 @@ def _generation(seen: str | None) -> int:
 def _is_blank(version: Version) -> bool:
     """Report whether a version is the empty one with which a message has created the agent."""
     return not version.size and not version.content_type
+
+
+def _foreign(own: Owned, version: Version, problem: str) -> HawserError:
+    """Return the error for a version that this build must leave unchanged."""
+    detail = f"version {version.number} of agent {own.name!r} {problem}; run the program that wrote it, or add a migration"
+    return HawserError(detail, code="schema")
 
 
 class Turn(Generic[S]):
@@ -404,6 +411,8 @@ class Runner(Generic[S]):
         self._steps, self._last_error = 0, ""
         self._initial, self._content_type = _state.encode(start)
         self._state_schema, self._prepare = StateSchema(self._content_type, _state.kind_of(start), schema, check), prepare
+        self._unknown: UnknownFields | None = None  # None if the restored state had no unknown fields
+        self._restored: tuple[bytes, S] | None = None  # the restored state and its decoded form, until a step gets it
         self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
@@ -460,6 +469,7 @@ class Runner(Generic[S]):
         self._check_cluster(own)
         log_takeover(own.hold)
         newest = Version.of(own.hold._grant["version"]) if own.head else None
+        self._unknown = None
         self._saved = self._restore(own, newest) if newest else self._initial
         if newest and self._is_finished(newest):
             return self._decode()
@@ -467,7 +477,7 @@ class Runner(Generic[S]):
         detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
             await self._ensure_version(own)
-            self._voter = Voter(own, self._saved, self._state_schema, self._prepare)
+            self._voter = Voter(own, self._saved, self._state_schema, self._prepare, self._unknown)
             spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
         while True:
             await self._between_steps(own, None)
@@ -536,7 +546,7 @@ class Runner(Generic[S]):
             raise _Moved(lost.detail) from lost
 
     def _restore(self, own: Owned, newest: Version) -> bytes:
-        """Return the newest usable state. If that is an older version, roll the agent back to it."""
+        """Return the newest state. If it is damaged or fails the check, roll the agent back to the newest usable version."""
         if _is_blank(newest):
             return self._initial
         try:
@@ -558,18 +568,30 @@ class Runner(Generic[S]):
         raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
 
     def _load(self, own: Owned, version: Version) -> bytes:
-        """Load a version, migrate it to the current schema, and validate it."""
-        data = self._read(own, version)
-        if self._schema and version.schema != self._schema:
-            if version.schema not in self._migrations:
-                raise HawserError(
-                    f"version {version.number} of agent {own.name!r} has schema {version.schema!r}, and there is no migration "
-                    f"from it to {self._schema!r}; run the program that wrote it, or add a migration",
-                    code="schema",
-                )
-            with blocking():
-                data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
-        self._state_schema.verify(data)
+        """Load a version, migrate it to the current schema, and validate it.
+
+        Raises:
+            Invalid: The program's check rejects a state that this build fully understands.
+            HawserError: With the code ``schema``, if another build must handle the version.
+        """
+        data, unknown = self._read(own, version), UnknownFields(self._state_schema.kind)
+        if version.schema != self._schema and version.schema not in self._migrations:
+            raise _foreign(own, version, f"has schema {version.schema!r}, and there is no migration from it to {self._schema!r}")
+        try:
+            if version.schema != self._schema:
+                with blocking():
+                    data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
+            state = self._state_schema.decode(data)
+        except Invalid as error:
+            raise _foreign(own, version, f"is intact, but this build cannot decode it: {error}") from error
+        unknown.find(data, state)
+        try:
+            self._state_schema.verify(state)
+        except Invalid as error:
+            if unknown:
+                raise _foreign(own, version, f"has fields that this build does not know, and {error}") from error
+            raise
+        self._unknown, self._restored = unknown or None, None if self._state_schema.check else (data, state)
         return data
 
     def _read(self, own: Owned, version: Version) -> bytes:
@@ -588,10 +610,14 @@ class Runner(Generic[S]):
 
     def _state_for_step(self, own: Owned) -> S:
         """Return the saved state. A large JSON state reuses the unchanged items of the previous step's state."""
+        restored, self._restored = self._restored, None
+        if restored and restored[0] is self._saved:
+            return restored[1]
         is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
-        if not is_plain or self._last_error:  # a failed step may have left work running that still changes its items
-            return self._decode()
-        state: S = own._cache.decode(self._saved)
+        # A failed step may have left work running that still changes its items.
+        state: S = own._cache.decode(self._saved) if is_plain and not self._last_error else self._decode()
+        if self._unknown is not None:
+            self._unknown.find(self._saved, state)
         return state
 
     def _is_finished(self, newest: Version) -> bool:
@@ -609,6 +635,8 @@ class Runner(Generic[S]):
     async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
         """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
         data, content_type = own._cache.encode(turn.state)
+        if self._unknown and content_type == _state.JSON:
+            data = self._unknown.add(data, turn.state)
         await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
         self._saved, self._pause = data, MIN_BACKOFF
         if self._voter:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import datetime
 import functools
 import math
@@ -31,6 +32,8 @@ TIME_SLICE = 1.0  # seconds after which a claim starts no further step, so that 
 KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
 # A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the real wake time, or "none".
 UNFINISHED = "hawser.unfinished"
+# Marks an unfinished step that a message has caused. The step is repeated before the wake time is handled.
+UNFINISHED_MESSAGE = "hawser.unfinished-message"
 # The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures.
 RETRIES = "hawser.retries"
 
@@ -47,6 +50,11 @@ def _number(label: str | None) -> float | None:
     except ValueError:
         return None
     return number if math.isfinite(number) else None
+
+
+def _precedes(message: Message, wake: float) -> bool:
+    """Report whether a message arrived before a wake time. Both times are on the cluster's clock."""
+    return message.sent_at.timestamp() < wake / 1000
 
 
 class ServeTurn(Turn[S]):
@@ -93,6 +101,7 @@ class ServeTurn(Turn[S]):
 
         Returns:
             The message. None if the inbox is empty, or if the step has taken the 100 messages that one save can consume.
+            Without a timeout also None if the message arrived after the wake time, whose step comes first.
         """
         return None if self._is_full() else super().receive(timeout=timeout or 0)
 
@@ -106,6 +115,11 @@ class _DueAgent(Owned):
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant.own._db, grant.own.hold)
         self._unread = grant.messages
+        self._next_wake: Callable[[], float | None] = lambda: None  # returns the wake time that later messages wait for
+
+    async def _next_message(self, timeout: float | None) -> Message | None:
+        message, wake = await super()._next_message(timeout), self._next_wake()
+        return message if timeout or not message or wake is None or _precedes(message, wake) else None
 
     async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
@@ -116,9 +130,17 @@ class _DueAgent(Owned):
         self._unread = [message for message in self._unread if message.number not in messages.consume]
         return version
 
-    def _first_unread(self) -> int:
-        """Return the number of the oldest known message that is not an answer, or 0."""
-        return next((message.number for message in self._unread if ANSWERS not in message.labels), 0)
+    def _first_unread(self) -> Message | None:
+        """Return the oldest known message that is not an answer."""
+        return next((message for message in self._unread if ANSWERS not in message.labels), None)
+
+    async def _read_first(self) -> Message | None:
+        """Read the inbox up to its oldest message that is not an answer, and return that message."""
+        while not (first := self._first_unread()):
+            if not (page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)):
+                break
+            self._unread = self._unread + page
+        return first
 
 
 class DueRunner(Runner[S]):
@@ -128,6 +150,7 @@ class DueRunner(Runner[S]):
         self,
         grant: Grant,
         step: Callable[[Any], object],
+        without_slot: Callable[[], contextlib.AbstractContextManager[object]],
         *,
         start: S,
         limit: float | None,
@@ -143,7 +166,12 @@ class DueRunner(Runner[S]):
         labels = grant.version.labels
         self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
         self._wake = _number(labels.get(UNFINISHED, labels.get(WAKE)))
-        self._is_unfinished = UNFINISHED in labels
+        self._is_unfinished, self._is_in_message = UNFINISHED in labels, UNFINISHED_MESSAGE in labels
+        self._without_slot = without_slot
+        self._handled = -math.inf  # the last wake time that a step has handled under this claim
+        # No unread message is older than this time. Such a grant shows that the inbox was empty after the wake time.
+        is_empty = grant.reason == "wake" and not (grant.failures or grant.may_have_messages or self._is_unfinished)
+        self._empty_until = self._wake if is_empty and self._wake is not None else -math.inf
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
     async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
@@ -164,31 +192,53 @@ class DueRunner(Runner[S]):
             end = None
             while not is_stopped() and (end is None or now() < end):
                 end = end or now() + TIME_SLICE
-                woke = self._wake is not None and self._wake <= 1000 * self._clock()
-                first = 0 if self._kept.get(LISTEN) == "false" else own._first_unread()
+                woke, first = await self._is_wake_next(), self._first_message()
                 if not (woke or first or self._is_unfinished):
                     await self._drop_answers()
                     break
-                if await self._take_turn(woke, 0 if woke or self._is_unfinished else first):
+                if await self._take_turn(woke, None if woke or self._is_unfinished else first):
                     break
-                if self.retries:
-                    return self._defer_message(first)
+                if first and self.retries:
+                    return self._defer_message(first.number)
         return None
 
-    async def _take_turn(self, woke: bool, cause: int) -> bool:
-        """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step, or 0."""
+    def _first_message(self) -> Message | None:
+        return None if self._kept.get(LISTEN) == "false" else self._own._first_unread()
+
+    async def _is_wake_next(self) -> bool:
+        """Report whether the next step handles the wake time: it has come, and no message has arrived before it."""
+        wake, first = self._wake, self._first_message()
+        if wake is None or (self._is_unfinished and self._is_in_message):
+            return False
+        if wake > 1000 * self._clock() and (not first or _precedes(first, wake)):
+            return False
+        if self.retries:  # the step for the wake time is unfinished, or the last step has left its message unread
+            return True
+        if not first and wake > self._empty_until and self._kept.get(LISTEN) != "false":
+            first = await self._own._read_first()
+            self._empty_until = self._empty_until if first else wake
+        return not first or (wake > self._handled and not _precedes(first, wake))  # a wake time that never advances yields
+
+    async def _take_turn(self, woke: bool, cause: Message | None) -> bool:
+        """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step."""
         own = self._own
         turn: ServeTurn[S] = ServeTurn(
             own, self._state_for_step(own), functools.partial(self._save_unfinished, self.retries + 1), self._limit
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
+        turn._questions.waiting = self._without_slot
+        if woke and self._wake is not None:
+            self._handled = self._wake
+        pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
+        own._next_wake = lambda: pending if turn._wake == pending else None
         try:
             with self._health.pulse.stepping(is_retry=False):
                 done = await self._run_step(turn)
         finally:
             turn._has_failed = True  # an effect that the step has left running must not set a deadline
+            own._next_wake = lambda: None  # breaks the reference cycle, so that the state is freed at once
             own.hold.progress(None)
-        is_ignored = cause and cause == own._first_unread() and cause not in turn._consumed
+        is_ignored = cause and cause is own._first_unread() and cause.number not in turn._consumed
         retries = self.retries + 1 if is_ignored else 0
         await self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
         self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
@@ -197,7 +247,8 @@ class DueRunner(Runner[S]):
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
         wake = self._wake if turn._wake is None and turn.woke else turn._wake
-        await self._save(self._own, turn, {**self._labels(0, retries), UNFINISHED: "none" if wake is None else f"{wake:.0f}"})
+        labels = {UNFINISHED: "none" if wake is None else f"{wake:.0f}", **({} if turn.woke else {UNFINISHED_MESSAGE: "true"})}
+        await self._save(self._own, turn, {**self._labels(0, retries), **labels})
 
     def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
         return {**self._kept, **({} if wake is None else {WAKE: f"{wake:.0f}"}), **({RETRIES: str(retries)} if retries else {})}

@@ -21,6 +21,7 @@ from ._http import Interrupt
 from ._scheduler import blocking
 from ._schema import StateSchema
 from ._scrub import scrub
+from ._unknown import UnknownFields
 from ._waits import Notifier, Wait
 from .calls import in_thread
 from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
@@ -109,11 +110,13 @@ class Voter:
 
     The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the saved state, and
     a copy of the state of a waiting step. A vote contains none of that step's changes, so the step stays atomic
-    with its messages.
+    with its messages. ``unknown`` tracks the unknown fields of the step's state, and is None if the agent has none.
     """
 
-    def __init__(self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare) -> None:
-        self._own, self._state_schema, self._prepare = own, state_schema, prepare
+    def __init__(
+        self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare, unknown: UnknownFields | None = None
+    ) -> None:
+        self._own, self._state_schema, self._prepare, self._unknown = own, state_schema, prepare, unknown
         self.saved = saved
         """The state of the newest version."""
         self._unsaved = saved  # the state of the waiting step, with the changes of transactions applied
@@ -131,9 +134,14 @@ class Voter:
     def open(self, state: Any, *, is_operand: bool) -> None:
         """Allow transactions while a step with this state waits."""
         if self._before is None:
-            self._before = self._unsaved = _state.encode(state)[0]
+            self._before = self._unsaved = self._encode(state)
         self._is_operand = is_operand
         self._open()
+
+    def _encode(self, state: Any) -> bytes:
+        """Encode the step's state, with its unknown fields."""
+        data, _ = _state.encode(state)
+        return self._unknown.add(data, state) if self._unknown else data
 
     def _open(self) -> None:
         with self._lock:
@@ -153,9 +161,11 @@ class Voter:
         """Block transactions, and return the step's state with their changes applied."""
         await self.close()
         if self._before is not None and self._unsaved != self._before:
-            if _state.encode(state)[0] != self._before:  # if the step catches this error, it is raised again before any save
+            if self._encode(state) != self._before:  # if the step catches this error, it is raised again before any save
                 raise HawserError("the step and a transaction both changed the state while the step was waiting", retry="backoff")
             state = _patch(state, self._state_schema.decode(self._unsaved))
+            if self._unknown is not None:
+                self._unknown.find(self._unsaved, state)
             self._unread = (self._before, self._unsaved) if self._is_operand else None
         self._before = None
         return state
@@ -252,13 +262,16 @@ class Voter:
 
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Apply prepare to a state, and return the validated result."""
-        state = self._state_schema.decode(data)
+        state, unknown = self._state_schema.decode(data), UnknownFields(self._state_schema.kind)
+        if self._unknown is not None:
+            unknown.find(data, state)
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
             raise TypeError(f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
-        data, _ = _state.encode(state if result is None else result)
-        self._state_schema.verify(data)
+        state = state if result is None else result
+        data = unknown.add(_state.encode(state)[0], state)
+        self._state_schema.verify(self._state_schema.decode(data))
         return data
 
     def _vote(self, request: TxnRequest) -> None:
