@@ -392,9 +392,9 @@ export class Agent {
     return this.db.sender.send(this.name, payload, options.labels, options.create);
   }
 
-  /** @internal Makes `receive` start again at the oldest message. */
-  rewindInbox(): void {
-    this.#taken = 0;
+  /** @internal Makes `receive` start again at the oldest message after the number `after`. */
+  rewindInbox(after = 0): void {
+    this.#taken = after;
   }
 
   /**
@@ -407,14 +407,16 @@ export class Agent {
   async receive({ timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions = {}): Promise<Message | undefined> {
     const end = performance.now() + timeout;
     for (let after = this.#taken; ; ) {
-      const found = await this.inbox(after, Math.min(Math.max(end - performance.now(), 0), longPoll), signal);
+      const remaining = Math.max(end - performance.now(), 0);
+      const found = await this.inbox(after, Math.min(remaining, longPoll), signal);
       for (const message of found) {
         after = message.number;
         if (answers in message.labels) continue; // skip answers to questions, which Turn.ask handles
         this.#taken = after;
         return message;
       }
-      if (found.length === 0 && performance.now() >= end) return undefined;
+      // Only a read that lasts until the deadline shows that nothing came.
+      if (found.length === 0 && remaining <= longPoll) return undefined;
     }
   }
 

@@ -6,7 +6,7 @@
 import { fromBase64, random } from "./bytes.js";
 import { unlessAborted } from "./calls.js";
 import type { Hawser } from "./client.js";
-import { hasCode } from "./errors.js";
+import { HawserError, hasCode } from "./errors.js";
 import { sleep } from "./http.js";
 import { Hold, longPoll, release } from "./lease.js";
 import { now } from "./lease-times.js";
@@ -18,6 +18,7 @@ import type { Version } from "./version.js";
 const maxClaims = 64; // agents per call
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
 const maxDelay = 366 * 86_400_000;
+const maxAsking = 500; // handlers that may wait for answers without a slot, unless the concurrency is higher
 const pause = 1000; // ms before a failed call is repeated
 
 /** A due agent that this process has claimed. */
@@ -70,27 +71,46 @@ export interface DueOptions {
   onError(error: unknown): void;
   /**
    * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
-   * not throw.
+   * not throw. `beginAsking` frees the agent's slot during a wait for an answer, until its result is called.
    */
-  handle(grant: Grant): Promise<number | undefined>;
+  handle(grant: Grant, beginAsking: () => () => void): Promise<number | undefined>;
 }
 
 /** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
 export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
   const { concurrency, signal, grace } = options;
   const running = new Map<Hold, Promise<void>>();
+  const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
   let onFree = () => {};
+  const freeSlots = () => concurrency - running.size + asking.size;
+  // After the answer, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
+  const beginAsking = (hold: Hold) => {
+    const limit = Math.max(maxAsking, concurrency);
+    if (!asking.has(hold) && asking.size >= limit) {
+      const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
+      throw new HawserError({ code: "unavailable", retry: "backoff", detail });
+    }
+    const count = (change: number) => {
+      const open = (asking.get(hold) ?? 0) + change;
+      if (open > 0 && running.has(hold)) asking.set(hold, open);
+      else asking.delete(hold);
+    };
+    count(1);
+    onFree();
+    return () => count(-1);
+  };
   try {
     while (!signal?.aborted) {
       try {
-        if (running.size >= concurrency) {
+        while (freeSlots() <= 0) {
           const free = new Promise<void>((resolve) => {
             onFree = resolve;
           });
           await (signal ? unlessAborted(free, signal) : free);
         }
-        for (const grant of await claimOnce(db, options, Math.ceil(concurrency - running.size))) {
-          const handled = handle(db, options, grant).finally(() => {
+        for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
+          const handled = handle(db, options, grant, () => beginAsking(grant.hold)).finally(() => {
+            asking.delete(grant.hold);
             running.delete(grant.hold);
             onFree();
           });
@@ -171,10 +191,10 @@ export async function postpone(db: Hawser, hold: Hold, delay: number): Promise<v
   await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
 }
 
-async function handle(db: Hawser, options: DueOptions, grant: Grant): Promise<void> {
+async function handle(db: Hawser, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
   const { hold } = grant;
   try {
-    const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant);
+    const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant, beginAsking);
     if (delay !== undefined) await postpone(db, hold, delay);
   } finally {
     if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure

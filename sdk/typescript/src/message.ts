@@ -74,6 +74,9 @@ export function partOf(payload: Uint8Array): { payload: string } | { payload_bas
 // used, or the session may have expired.
 const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"];
 
+/** Reports whether a sequence number was too high. Nodes report that with no code of its own. */
+const isGap = (error: unknown) => error instanceof HawserError && error.detail.includes("would leave a gap after message");
+
 /** Sends messages in order and exactly once, despite retries. */
 export class Sender {
   readonly #db: Hawser;
@@ -94,8 +97,9 @@ export class Sender {
       try {
         return await this.#next(agent, data, headers, create);
       } catch (error) {
-        if (!hasCode(error, "request_expired") || !isOld) throw error;
-        return this.#next(agent, data, headers, create); // retry in a new session, because a session expires after a day without use
+        // A session expires after a day without use. A restore from a backup sets its sequence number back.
+        if (!isOld || !(isGap(error) || hasCode(error, "request_expired"))) throw error;
+        return this.#next(agent, data, headers, create);
       }
     });
     this.#last = sent.catch(() => {});
@@ -111,7 +115,7 @@ export class Sender {
       this.#sequence++;
       return (answer.json() as WireMessage).number;
     } catch (error) {
-      if (!(error instanceof HawserError) || ambiguousCodes.includes(error.code)) {
+      if (!(error instanceof HawserError) || ambiguousCodes.includes(error.code) || isGap(error)) {
         this.#session = "";
         this.#sequence = 0;
       }

@@ -26,6 +26,8 @@ export const maxConsumed = 100; // max messages that one save can consume
  * labels, but derive different ids.
  */
 export class Questions {
+  /** Called before the wait for an answer, after the question was sent. Its result is called after the wait. */
+  beginWait = (): (() => void) => () => {};
   readonly #own: Owned;
   readonly #ensureVersion: () => Promise<void>;
   readonly #answered = new Map<string, number>();
@@ -50,27 +52,34 @@ export class Questions {
     const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
     const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
     let after = 0;
-    let isSent = false;
-    for (;;) {
-      const found = await own.inbox(
-        after,
-        isSent ? Math.min(Math.max(end - performance.now(), 0), pollInterval) : 0,
-        options.signal,
-      );
-      for (const message of found) {
-        after = message.number;
-        if (answers in message.labels) this.#seen.add(after);
-        if (message.labels[answers] === `${session}-1`) {
+    const find = async (ms: number): Promise<Message | undefined> => {
+      for (let wait = ms; ; wait = 0) {
+        const found = await own.inbox(after, wait, options.signal);
+        if (found.length === 0) return undefined;
+        for (const message of found) {
+          after = message.number;
+          if (answers in message.labels) this.#seen.add(after);
+          if (message.labels[answers] !== `${session}-1`) continue;
           this.#answered.set(what, count + 1);
           return message;
         }
       }
-      if (found.length > 0) continue;
-      if (isSent && performance.now() >= end) return undefined;
-      await this.#checkAnswerer(to);
-      if (!isSent) await this.#send(to, data, session);
-      isSent = true;
+    };
+    const earlier = await find(0);
+    if (earlier) return earlier;
+    await this.#checkAnswerer(to);
+    await this.#send(to, data, session);
+    const endWait = this.beginWait();
+    try {
+      for (let left = end - performance.now(); left > 0; left = end - performance.now()) {
+        const answer = await find(Math.min(Math.ceil(left), pollInterval));
+        if (answer) return answer;
+        if (performance.now() < end) await this.#checkAnswerer(to);
+      }
+    } finally {
+      endWait();
     }
+    return find(0); // an answer may have arrived in time while this process was paused or disconnected
   }
 
   /**

@@ -20,6 +20,7 @@ import { decode, type Encoded, encode } from "./state.js";
 import { logLoss, logTakeover } from "./takeover.js";
 import { causes, isAbsent, isTransient, retryAfterMs } from "./transient.js";
 import { TurnStream } from "./turn-stream.js";
+import { UnknownFields } from "./unknown.js";
 import { finished, type Version } from "./version.js";
 import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
 
@@ -43,8 +44,8 @@ export interface RunOptions<S> extends HealthOptions {
   /** The initial state of a new agent. */
   start: S;
   /**
-   * Validates a loaded state, for example with a schema's `parse`. A state for which it throws is
-   * unusable.
+   * Validates a loaded state, for example with a schema's `parse`. If it throws, the agent is left
+   * unchanged for another build. Stored fields that it drops are kept in the saved state.
    */
   parse?: (state: unknown) => S;
   /**
@@ -117,6 +118,12 @@ function isBlank({ size, content_type }: Version): boolean {
   return !size && !content_type;
 }
 
+/** Returns the error for a version that this build must leave unchanged. */
+function foreign(own: Owned, version: number, problem: string, cause?: unknown): HawserError {
+  const detail = `version ${version} of agent ${own.name} ${problem}; run the program that wrote it, or add a migration`;
+  return new HawserError({ code: "schema", retry: "never", detail }, { cause });
+}
+
 /** The context of one step. It is valid until the step returns. */
 export class Turn<S> {
   /** The agent, under this process's claim. */
@@ -135,11 +142,12 @@ export class Turn<S> {
   readonly consumed: Message[] = [];
   /** @internal The chunks that the step has streamed. */
   readonly output: TurnStream;
+  /** @internal The questions that the step has asked since its last save. */
+  readonly questions: Questions;
   #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
-  readonly #questions: Questions;
   readonly #sent: Sending[] = [];
 
   /** @internal */
@@ -157,7 +165,7 @@ export class Turn<S> {
     this.#save = save;
     this.#limit = limit;
     this.output = new TurnStream(own, warn);
-    this.#questions = new Questions(own, found);
+    this.questions = new Questions(own, found);
     this.progress();
   }
 
@@ -246,7 +254,7 @@ export class Turn<S> {
   /** Asks another agent, and returns `undefined` after `timeout`. */
   ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
   async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
-    return this.#wait("an answer", () => this.#questions.ask(agent, question, options));
+    return this.#wait("an answer", () => this.questions.ask(agent, question, options));
   }
 
   /**
@@ -355,13 +363,13 @@ export class Turn<S> {
     const consumed = this.consumed.splice(0);
     const sent = this.#sent.splice(0);
     try {
-      await save({ consume: this.#questions.settle(consumed.map((message) => message.number)), send: sent });
+      await save({ consume: this.questions.settle(consumed.map((message) => message.number)), send: sent });
     } catch (error) {
       this.consumed.unshift(...consumed);
       this.#sent.unshift(...sent);
       throw error;
     }
-    await this.#questions.close();
+    await this.questions.close();
   }
 }
 
@@ -373,6 +381,10 @@ export class Runner<S> {
   protected readonly monitor: HealthMonitor;
   /** The last saved state. */
   protected saved: Encoded;
+  /** Tracks the unknown fields of the step's state, if the restored state had any. */
+  #unknown: UnknownFields | undefined;
+  /** The restored state and its decoded form, until a step gets it. */
+  #restored: [Encoded, S] | undefined;
   #pause = minBackoff;
   #steps = 0;
   #lastFailure = "";
@@ -465,6 +477,7 @@ export class Runner<S> {
     logLoss(own, this.warn);
     await logTakeover(own, this.warn);
     const newest = own.hold.version;
+    this.#unknown = undefined;
     this.saved = newest ? await this.restore(own, newest) : encode(this.options.start);
     if (newest && this.#isFinished(newest, before)) return this.state();
     const { detector } = this.monitor;
@@ -514,16 +527,21 @@ export class Runner<S> {
     if (!prepare) return undefined;
     await this.#ensureVersion(own);
     const change = async (before: Encoded, request: TxnRequest) => {
-      const state = this.#decode(before);
+      const [state, unknown] = [this.#decode(before), this.#unknown && this.#newUnknown()];
+      unknown?.find(before, state);
       const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTimeout));
       if (result !== undefined && state !== null && typeof result !== typeof state) {
         throw new TypeError(`prepare must return the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
       }
-      return this.#verify(encode(result === undefined ? state : result));
+      const next = result === undefined ? state : result;
+      const encoded = unknown?.add(encode(next), next) ?? encode(next);
+      await this.#verify(this.#decode(encoded));
+      return encoded;
     };
     return new Voter(own, this.saved, {
       change,
       decode: (state) => this.#decode(state),
+      unknown: this.#unknown,
       log: (text) => this.#log(text),
       schema,
     });
@@ -541,7 +559,7 @@ export class Runner<S> {
     }
   }
 
-  /** Returns the newest usable state, and rolls back to it if it is not the newest version. */
+  /** Returns the newest state. If it is damaged or fails the check, it rolls back to the newest usable version. */
   protected async restore(own: Owned, newest: Version): Promise<Encoded> {
     if (isBlank(newest)) return encode(this.options.start);
     const unusable = (error: unknown) => {
@@ -563,27 +581,44 @@ export class Runner<S> {
     throw new HawserError({ code: "corrupt", retry: "never", detail }, { cause: found });
   }
 
-  /** Loads, migrates and validates a version. */
+  /**
+   * Loads, migrates and validates a version. It throws `invalid` if the program's check rejects a state that this build
+   * fully understands, and `schema` if another build must handle the version.
+   */
   async #load(own: Owned, { version, schema }: Version): Promise<Encoded> {
-    const { schema: wanted, migrations = {}, start } = this.options;
+    const { schema: wanted = "", migrations = {}, start, parse, check } = this.options;
     const { data, type } = await own.read(version === own.head ? {} : { version });
-    let state: Encoded = { data, type: encode(start).type };
-    if (wanted && schema !== wanted) {
-      const migrate = migrations[schema];
-      if (!migrate) {
-        const detail = `version ${version} of agent ${own.name} has schema "${schema}", and there is no migration from it to "${wanted}"; run the program that wrote it, or add a migration`;
-        throw new HawserError({ code: "schema", retry: "never", detail });
-      }
-      state = encode(migrate(decode(data, type)));
+    const migrate = schema === wanted ? undefined : migrations[schema];
+    if (schema !== wanted && !migrate)
+      throw foreign(own, version, `has schema "${schema}", and there is no migration from it to "${wanted}"`);
+    let encoded: Encoded;
+    let state: S;
+    try {
+      encoded = migrate ? encode(migrate(decode(data, type))) : { data, type: encode(start).type };
+      state = this.#decode(encoded);
+    } catch (error) {
+      if (!hasCode(error, "invalid")) throw error;
+      throw foreign(own, version, `is intact, but this build cannot decode it: ${error.detail}`, error);
     }
-    return this.#verify(state);
+    const unknown = parse && this.#newUnknown();
+    unknown?.find(encoded, state);
+    await this.#verify(state).catch((error) => {
+      if (!unknown?.exist || !hasCode(error, "invalid")) throw error;
+      throw foreign(own, version, `has fields that this build does not know, and ${error.detail}`, error);
+    });
+    this.#unknown = unknown?.exist ? unknown : undefined;
+    this.#restored = check ? undefined : [encoded, state];
+    return encoded;
   }
 
-  /** Returns the state if it decodes and passes the program's check, and throws otherwise. */
-  async #verify(encoded: Encoded): Promise<Encoded> {
-    const state = this.#decode(encoded);
+  #newUnknown(): UnknownFields {
+    return new UnknownFields((state) => this.#decode(state));
+  }
+
+  /** Throws if the program's check rejects a decoded state. The check may change the state. */
+  async #verify(state: S): Promise<void> {
     try {
-      if ((await this.options.check?.(state)) !== false) return encoded;
+      if ((await this.options.check?.(state)) !== false) return;
     } catch (cause) {
       if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
       const detail = `the state check could not finish: ${cause}`; // the check had a transient failure, so the state may still be valid
@@ -599,10 +634,15 @@ export class Runner<S> {
 
   /** Returns the saved state for a step. A large JSON state reuses the unchanged items of the previous step's state. */
   protected stateForStep(own: Owned): S {
+    const restored = this.#restored;
+    this.#restored = undefined;
+    if (restored?.[0] === this.saved) return restored[1];
     // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
     // before, and a failed step may have left work running that still changes the objects of the
     // previous state.
-    return this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
+    const state = this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
+    this.#unknown?.find(this.saved, state);
+    return state;
   }
 
   #decode({ data, type }: Encoded): S {
@@ -633,7 +673,8 @@ export class Runner<S> {
 
   /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
   protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
-    const state = own.cache.encode(turn.state);
+    const known = own.cache.encode(turn.state);
+    const state = this.#unknown?.add(known, turn.state) ?? known;
     await turn.carry((messages) =>
       turn.output.commit((streamed) => this.write(own, { ...state, ...messages, labels: { ...labels, ...streamed } })),
     );

@@ -28,7 +28,8 @@ export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
   /**
    * Returns the agent's next message, which the save after this step consumes. It returns
    * `undefined` if the inbox is empty, or if the step has taken the 100 messages that one save can
-   * consume. Without a `timeout` it does not wait.
+   * consume. Without a `timeout` it does not wait, and also returns `undefined` if the message arrived
+   * after the wake time, whose step comes first.
    */
   receive(options?: ReceiveOptions): Promise<Message | undefined>;
   /**
@@ -71,6 +72,8 @@ const keptLabels = [queueLabel, "hawser.topic", listenLabel, "hawser.limit", "ha
  * real wake time, or "none".
  */
 const unfinishedLabel = "hawser.unfinished";
+/** Marks an unfinished step that a message has caused. The step is repeated before the wake time is handled. */
+const unfinishedMessageLabel = "hawser.unfinished-message";
 /** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
 const retriesLabel = "hawser.retries";
 
@@ -96,9 +99,9 @@ export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, op
   // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
   // step that hangs.
   const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
-  const handle = (grant: Grant) => {
+  const handle = (grant: Grant, beginAsking: () => () => void) => {
     logged = "";
-    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions).serve();
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
   const idle = new HealthMonitor(db.agent(prefix), { failover: false });
@@ -112,6 +115,11 @@ function retryDelay(failures: number): number {
 /** Parses a numeric label. Like the cluster, it ignores a malformed one. */
 function numberOf(label: string | undefined): number | null {
   return label && Number.isFinite(Number(label)) ? Number(label) : null;
+}
+
+/** Reports whether a message arrived before a wake time. Both times are on the cluster's clock. */
+function precedes(message: Message, wake: number): boolean {
+  return Date.parse(message.sent_at) < wake;
 }
 
 /**
@@ -128,9 +136,18 @@ class DueAgent extends Owned {
     this.#grant = grant;
   }
 
-  /** The number of the oldest known message that is not an answer, or 0. */
-  get firstUnread(): number {
-    return this.unread.find(({ labels }) => !(answers in labels))?.number ?? 0;
+  /** The oldest known message that is not an answer. */
+  get firstUnread(): Message | undefined {
+    return this.unread.find(({ labels }) => !(answers in labels));
+  }
+
+  /** Reads the inbox up to its oldest message that is not an answer. */
+  async readFirst(): Promise<void> {
+    while (!this.firstUnread) {
+      const page = await this.inbox(this.unread.at(-1)?.number ?? 0, 0);
+      if (page.length === 0) return;
+      this.unread = [...this.unread, ...page];
+    }
   }
 
   override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
@@ -163,8 +180,13 @@ class DueRunner<S> extends Runner<S> {
   #wake: number | null;
   #isUnfinished: boolean;
   #retries: number;
+  readonly #beginAsking: () => () => void;
+  /** The last wake time that a step has handled under this claim. */
+  #handled = Number.NEGATIVE_INFINITY;
+  /** No message that `unread` lacks is older than this time. */
+  #readUntil: number;
 
-  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>) {
+  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, beginAsking: () => () => void) {
     super(own, () => {}, options);
     const { labels } = grant.version;
     this.#own = own;
@@ -174,6 +196,10 @@ class DueRunner<S> extends Runner<S> {
     this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
     this.#isUnfinished = unfinishedLabel in labels;
     this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
+    this.#beginAsking = beginAsking;
+    // Such a grant shows that the inbox was empty after the wake time.
+    const isEmpty = grant.reason === "wake" && !(grant.failures || grant.hasMoreMessages || this.#isUnfinished);
+    this.#readUntil = (isEmpty ? this.#wake : null) ?? Number.NEGATIVE_INFINITY;
   }
 
   /**
@@ -211,8 +237,8 @@ class DueRunner<S> extends Runner<S> {
     own.hold.progress();
     if (hasMoreMessages) own.unread = await own.inbox(0, 0);
     for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
-      const woke = this.#wake !== null && this.#wake <= clock();
-      const first = this.#kept[listenLabel] === "false" ? 0 : own.firstUnread;
+      const woke = await this.#isWakeNext();
+      const first = this.#firstMessage()?.number ?? 0;
       if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();
       if ((await this.#takeTurn(woke, woke || this.#isUnfinished ? 0 : first)) === done) break;
       if (this.#retries === 0) continue;
@@ -222,6 +248,25 @@ class DueRunner<S> extends Runner<S> {
     return undefined;
   }
 
+  #firstMessage(): Message | undefined {
+    return this.#kept[listenLabel] === "false" ? undefined : this.#own.firstUnread;
+  }
+
+  /** Reports whether the next step handles the wake time: it has come, and no message has arrived before it. */
+  async #isWakeNext(): Promise<boolean> {
+    const wake = this.#wake;
+    let first = this.#firstMessage();
+    if (wake === null || (this.#isUnfinished && unfinishedMessageLabel in this.#grant.version.labels)) return false;
+    if (wake > this.#grant.clock() && (!first || precedes(first, wake))) return false;
+    if (this.#retries > 0) return true; // the step for the wake time is unfinished, or the last step has left its message unread
+    if (!first && wake > this.#readUntil && this.#kept[listenLabel] !== "false") {
+      await this.#own.readFirst();
+      first = this.#firstMessage();
+      if (!first) this.#readUntil = wake;
+    }
+    return !first || (wake > this.#handled && !precedes(first, wake)); // a wake time that never advances yields
+  }
+
   /**
    * Runs and saves a step. `cause` is the number of the message that was the step's only cause, or
    * 0.
@@ -229,6 +274,7 @@ class DueRunner<S> extends Runner<S> {
   async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
     const own = this.#own;
     let wake = woke ? null : this.#wake;
+    if (woke) this.#handled = this.#wake ?? this.#handled;
     // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
     let correctedWake: Promise<number> | undefined;
     // Saves in the middle of a step, and keeps the agent due. The save may consume the message that
@@ -236,14 +282,23 @@ class DueRunner<S> extends Runner<S> {
     const saveUnfinished = async (turn: Turn<S>) => {
       if (correctedWake) wake = await correctedWake;
       const pending = wake ?? (woke ? this.#wake : null);
-      return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), [unfinishedLabel]: String(pending ?? "none") });
+      const labels = { [unfinishedLabel]: String(pending ?? "none"), ...(!woke && { [unfinishedMessageLabel]: "true" }) };
+      return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
     };
     const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
+    turn.questions.beginWait = this.#beginAsking;
     const receive = turn.receive.bind(turn);
     const served: ServeTurn<S> = Object.assign(turn, {
       woke,
-      receive: async (options: ReceiveOptions = {}) =>
-        turn.consumed.length < maxConsumed ? receive({ ...options, timeout: options.timeout ?? 0 }) : undefined,
+      receive: async ({ timeout = 0, ...options }: ReceiveOptions = {}) => {
+        if (turn.consumed.length >= maxConsumed) return undefined;
+        const message = await receive({ ...options, timeout });
+        if (timeout || !message || wake === null || wake !== this.#wake || wake <= this.#handled || precedes(message, wake))
+          return message;
+        turn.consumed.splice(turn.consumed.indexOf(message), 1);
+        own.rewindInbox(message.number - 1);
+        return undefined;
+      },
       sleepUntil: (time: Date | number | null) => {
         wake = time === null ? null : millis(time);
         correctedWake = undefined;
@@ -266,7 +321,7 @@ class DueRunner<S> extends Runner<S> {
     }
     await turn.output.close();
     if (correctedWake) wake = await correctedWake;
-    const isIgnored = cause > 0 && cause === own.firstUnread && !turn.consumed.some(({ number }) => number === cause);
+    const isIgnored = cause > 0 && cause === own.firstUnread?.number && !turn.consumed.some(({ number }) => number === cause);
     const retries = isIgnored ? this.#retries + 1 : 0;
     await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
     [this.#wake, this.#isUnfinished, this.#retries] = [wake, false, retries];

@@ -38,6 +38,13 @@ export function isJson(type: string): boolean {
   return type.split(";")[0]?.trim() === json;
 }
 
+/** Reports whether two states have the same bytes. */
+export function isSame({ data: a }: Encoded, { data: b }: Encoded): boolean {
+  if (a.length !== b.length) return false;
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
+  return true;
+}
+
 /** Parses a JSON state. */
 export function decodeJson(data: Uint8Array): unknown {
   try {

@@ -12,8 +12,9 @@ import { sleep } from "./http.js";
 import { longPoll } from "./lease.js";
 import { partOf } from "./message.js";
 import { scrub } from "./scrub.js";
-import { decode, decodeJson, type Encoded, encode } from "./state.js";
+import { decode, decodeJson, type Encoded, encode, isSame } from "./state.js";
 import { isTransient } from "./transient.js";
+import type { UnknownFields } from "./unknown.js";
 import { type AgentInfo, labelHeader, lastSave } from "./version.js";
 
 const maxTimeout = 600_000;
@@ -112,6 +113,8 @@ export interface Voting {
    */
   change(state: Encoded, request: TxnRequest): Promise<Encoded>;
   decode(state: Encoded): unknown;
+  /** Tracks the unknown fields of the step's state, if the agent has any. */
+  unknown: UnknownFields | undefined;
   log(message: string): void;
   schema: string | undefined;
 }
@@ -162,10 +165,15 @@ export class Voter {
    * state.
    */
   open(state: unknown, isOperand = false): void {
-    if (!this.#before) this.#before = this.#unsaved = encode(state);
+    if (!this.#before) this.#before = this.#unsaved = this.#encode(state);
     this.#isOperand = isOperand;
     this.#isOpen = true;
     this.#notify();
+  }
+
+  /** Encodes the step's state, with its unknown fields. */
+  #encode(state: unknown): Encoded {
+    return this.#run.unknown?.add(encode(state), state) ?? encode(state);
   }
 
   /** Waits for the pending transaction, and then blocks further ones. */
@@ -188,8 +196,9 @@ export class Voter {
       const detail = "the step and a transaction both changed the state while the step was waiting";
       // A step cannot ignore this conflict. If the step catches the error, the check throws again
       // before the next save.
-      if (!isSame(encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
+      if (!isSame(this.#encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
       step.state = patch(state, this.#run.decode(this.#unsaved));
+      this.#run.unknown?.find(this.#unsaved, step.state);
       if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
     }
     this.#before = undefined;
@@ -372,8 +381,6 @@ export class Voter {
  * version of the agent.
  */
 export const overtaken = (version?: number) => `version ${version}, which a previous owner voted for, must be loaded first`;
-
-const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.length && a.every((byte, i) => byte === b[i]);
 
 /** Truncates a reason and removes control characters, so that a node accepts it. */
 function reasonOf(text: string): string {

@@ -52,11 +52,11 @@ test("run goes back to a version that it can use", async () => {
         turn.state.steps++;
         return done;
       },
-      { start: { steps: 0 }, parse, log: (line) => log.push(line) },
+      { start: { steps: 0 }, parse, check: ({ steps }) => steps >= 0, log: (line) => log.push(line) },
     );
   await agent.save({ steps: 7 });
-  await agent.save({ no: "count" });
-  await agent.save(new Uint8Array([255]));
+  await agent.save({ steps: -1 });
+  await agent.save({ steps: -2 });
   assert.deepEqual(await run("back"), { steps: 8 });
   assert.deepEqual(
     (await all(agent.versions({ limit: 3 }))).map(({ version, pinned }) => [version, pinned]),
@@ -66,10 +66,25 @@ test("run goes back to a version that it can use", async () => {
       [3, true],
     ],
   );
-  assert.match(log.join(), /^agent back: rolling back from version 3 to 1: the stored state is not valid JSON/);
-  await hawser.agent("bad").save("no count");
+  assert.match(log.join(), /^agent back: rolling back from version 3 to 1: the check rejected the state/);
+  await hawser.agent("bad").save({ steps: -1 });
   await assert.rejects(run("bad"), { code: "corrupt", message: /nothing was written/ });
   assert.equal((await hawser.agent("bad").show()).head, 1);
+  const foreign: [unknown, string, RegExp][] = [
+    [{ no: "count" }, "", /version 2 .* is intact, but this build cannot decode it/],
+    [new Uint8Array([255]), "", /version 2 .* is intact, but this build cannot decode it/],
+    [{ steps: 8 }, "count/2", /version 2 .* no migration from it to ""/],
+  ];
+  for (const [i, [state, schema, message]] of foreign.entries()) {
+    for (const head of [2, 3]) {
+      const other = hawser.agent(`foreign/${i}/${head}`);
+      await other.save({ steps: 7 });
+      await other.save(state, { schema });
+      if (head === 3) await other.save({ steps: -1 }); // the rollback of this version does not pass version 2
+      await assert.rejects(run(other.name), { code: "schema", message });
+      assert.equal((await other.show()).head, head);
+    }
+  }
 });
 
 test("a watch misses nothing", async () => {
