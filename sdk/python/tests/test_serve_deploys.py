@@ -1,0 +1,190 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A worker keeps the fields that its build does not know, or saves nothing."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import json
+import threading
+from dataclasses import dataclass, field
+
+import pydantic
+import pytest
+from test_serve import is_idle, serving
+from wait import until
+
+from hawserdb import Done, HawserError, Invalid, _state, _unknown
+from hawserdb._unknown import UnknownFields
+from hawserdb.calls import in_thread
+
+
+@dataclass
+class Task:
+    title: str
+    done: bool = False
+
+
+@dataclass
+class Board:
+    todo: list[Task] = field(default_factory=list)
+    past: list[Task] = field(default_factory=list)
+    current: Task | None = None
+    named: dict[str, Task] = field(default_factory=dict)
+    count: int = 0
+
+
+def task(title, owner=None, done=False):
+    return {"title": title, "done": done, **({} if owner is None else {"owner": owner})}
+
+
+A, B, C, D = (task(title, f"owner of {title}") for title in "abcd")
+STORED = {"todo": [A, B], "past": [], "current": C, "named": {"x": D}, "count": 0, "note": {"big": 2**70, "text": "é\ud800"}}
+
+
+def saved(kind, stored, change):
+    """Return what a step saves. ``change`` changes the state, or returns another one."""
+    data, unknown = json.dumps(stored).encode(), UnknownFields(kind)
+    state = _state.decode(data, _state.JSON, kind)
+    unknown.find(data, state)
+    result = change(state)
+    state = result if isinstance(result, kind) else state
+    return json.loads(unknown.add(_state.encode(state)[0], state))
+
+
+def swap(board):
+    board.current, board.named["x"] = board.named["x"], board.current
+
+
+def finish(board):
+    board.past.append(board.todo.pop(0))
+    board.past[0].done = True
+
+
+@pytest.mark.parametrize(
+    ("change", "changes"),
+    [
+        (lambda b: None, {}),
+        (lambda b: dataclasses.replace(b, count=1), {"count": 1}),
+        (copy.deepcopy, {}),
+        (lambda b: setattr(b.current, "title", "new"), {"current": {**C, "title": "new"}}),
+        (lambda b: setattr(b, "current", None), {"current": None}),
+        (lambda b: b.todo.insert(0, Task("new")), {"todo": [task("new"), A, B]}),
+        (lambda b: b.todo.append(Task("a")), {"todo": [A, B, task("a")]}),
+        (lambda b: b.todo.pop(0), {"todo": [B]}),
+        (lambda b: setattr(b, "todo", copy.deepcopy(b.todo[::-1])), {"todo": [B, A]}),
+        (lambda b: b.named.clear(), {"named": {}}),
+        (lambda b: setattr(b, "named", {"y": b.named["x"], "x": Task("new")}), {"named": {"y": D, "x": task("new")}}),
+        (swap, {"current": D, "named": {"x": C}}),
+        (finish, {"todo": [B], "past": [{**A, "done": True}]}),
+    ],
+)
+def test_unknown_fields_follow_their_objects(change, changes):
+    assert saved(Board, STORED, change) == {**STORED, **changes}
+
+
+@pytest.mark.parametrize(
+    ("change", "path"),
+    [
+        (lambda b: setattr(b, "current", Task("other")), "current"),
+        (lambda b: b.named.update(x=dataclasses.replace(b.named["x"], done=True)), "named.x"),
+        (lambda b: b.past.append(dataclasses.replace(b.todo.pop(), done=True)), r"todo\[1\]"),
+    ],
+)
+def test_a_replaced_object_with_unknown_fields_is_not_saved(change, path):
+    with pytest.raises(HawserError, match=rf"cannot keep the field state\.{path}\.owner, .* remove the field with a migration"):
+        saved(Board, STORED, change)
+
+
+def test_equal_objects_are_told_apart_by_identity_or_position():
+    stored = {**STORED, "todo": [task("a", 1), task("a", 2)]}
+    assert saved(Board, stored, lambda b: b.todo.pop(0))["todo"] == [task("a", 2)]
+    assert saved(Board, stored, copy.deepcopy) == stored
+    with pytest.raises(HawserError, match="one of several equal objects"):
+        saved(Board, stored, lambda b: setattr(b, "todo", [Task("a")]))
+
+
+def test_fields_stay_with_the_items_of_a_list_that_decoding_sorts_and_trims():
+    class Sorted(Board):
+        def __init__(self, **fields):
+            super().__init__(**{**fields, "todo": sorted(fields["todo"], key=lambda task: task.title)[:2]})
+
+    assert saved(Sorted, {**STORED, "todo": [C, B, A]}, lambda _: None) == STORED
+
+
+def test_a_list_field_does_not_decode_an_object():
+    with pytest.raises(Invalid, match="requires a JSON array"):
+        saved(Board, {"todo": {}}, lambda _: None)
+
+
+def test_a_former_name_that_a_model_reads_does_not_override_the_step():
+    class User(pydantic.BaseModel):
+        name: str = ""
+        tasks: list[Task]
+
+        @pydantic.model_validator(mode="before")
+        @classmethod
+        def rename(cls, data):
+            return {**data, "name": data["login"]} if "login" in data else data
+
+    def change(user):
+        user.name, user.tasks[0].done = "bob", True
+
+    stored = {"login": "ada", "age": 36, "tasks": [A]}
+    assert saved(User, stored, change) == {"name": "bob", "age": 36, "tasks": [{**A, "done": True}]}
+
+
+def test_a_state_without_unknown_fields_is_not_examined_at_saves(hawser, agent, monkeypatch):
+    def step(turn):
+        turn.state.count += 1
+        return Done if turn.state.count == 3 else None
+
+    agent.save(Board([Task("a")]))
+    monkeypatch.setattr(_unknown, "json", None)
+    monkeypatch.setattr(UnknownFields, "add", None)
+    assert hawser.run(agent.name, step, start=Board()).count == 3
+
+
+def test_steps_saves_and_transactions_of_run_keep_unknown_fields(hawser, agent):
+    waits = threading.Event()
+
+    def prepare(board, _):
+        board.todo[1].done = True
+
+    def step(turn):
+        turn.state.count += 1
+        if turn.state.count == 1:
+            turn.state.todo.reverse()
+            turn.save()
+            turn.state.current.done = True
+            waits.set()
+            turn.wait()
+        return Done if turn.state.count == 3 else None
+
+    stored = {**STORED, "note": 1}
+    agent.save(stored)
+    running = in_thread(lambda: hawser.run(agent.name, step, start=Board(), prepare=prepare))
+    assert waits.wait(120)
+    hawser.transact({agent.name: None}, timeout=120)
+    running.result(120)
+    assert agent.load(version=3) == {**stored, "count": 1, "todo": [B, {**A, "done": True}]}
+    assert agent.load() == {**stored, "count": 3, "todo": [B, {**A, "done": True}], "current": {**C, "done": True}}
+
+
+def test_serve_reports_an_ambiguous_step_and_a_migration_removes_the_field(hawser, agent, caplog):
+    def step(turn):
+        turn.state.current = Task(turn.receive().json())
+
+    def drop_owner(state):
+        del state["current"]["owner"]
+        return state
+
+    agent.save({"current": C, "note": 1})
+    agent.send("next")
+    with serving(hawser, agent.name, step, start=Board()):
+        until(lambda: "cannot keep the field state.current.owner" in caplog.text)
+    assert agent.show().head == 1
+    with serving(hawser, agent.name, step, start=Board(), schema="board/2", migrations={"": drop_owner}):
+        until(lambda: is_idle(agent, {**dataclasses.asdict(Board(current=Task("next"))), "note": 1}))
