@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -22,15 +23,24 @@ import (
 // Within [Turn.Effect], pass the context that the effect's function received. The chunks then belong
 // to the effect: they stay if the step is repeated, because the effect does not run again.
 //
+// If a string ends within a UTF-8 sequence, those bytes move to the start of the next string of the
+// step or effect. Bytes that form no character become U+FFFD.
+//
 // Stream may be called concurrently with itself, Effect and Ask, and within [Turn.Wait]. If the
 // cluster rejects a chunk, a later call returns the error, and the step fails.
 func (t *Turn[S]) Stream(ctx context.Context, value any) error {
+	o := &t.output
+	effect, _ := ctx.Value(effectKey{o}).(*effectOutput)
+	if text, ok := value.(string); ok && effect != nil {
+		value = effect.runes.feed(text)
+	} else if ok {
+		value = o.runes.feed(text)
+	}
 	data, err := json.Marshal(value)
 	if err != nil {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Key: t.ownership.cfg.Name, Msg: "cannot encode the value as JSON", Err: err}
 	}
-	e, o := hawser.StreamEntry{Values: []json.RawMessage{data}}, &t.output
-	effect, _ := ctx.Value(effectKey{o}).(*effectOutput)
+	e := hawser.StreamEntry{Values: []json.RawMessage{data}}
 	o.mu.Lock()
 	switch {
 	case o.err != nil:
@@ -55,8 +65,39 @@ func (t *Turn[S]) Stream(ctx context.Context, value any) error {
 
 var errStreamOver error = &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "the step or effect has already returned"}
 
+// runeJoiner joins the UTF-8 sequences that are split across the strings of one step or effect.
+type runeJoiner struct {
+	mu sync.Mutex
+	// held is the incomplete sequence at the end of the previous string.
+	held string
+}
+
+// feed returns the held bytes and text, without an incomplete sequence at the end.
+func (j *runeJoiner) feed(text string) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	text, j.held = j.held+text, ""
+	for i := max(len(text)-utf8.UTFMax+1, 0); i < len(text); i++ {
+		if !utf8.FullRuneInString(text[i:]) {
+			j.held = text[i:]
+			return text[:i]
+		}
+	}
+	return text
+}
+
+// end discards the held bytes, and reports whether there were any.
+func (j *runeJoiner) end() (wasIncomplete bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	wasIncomplete, j.held = j.held != "", ""
+	return wasIncomplete
+}
+
 // output tracks the chunks that a step has streamed.
 type output struct {
+	runes runeJoiner
+
 	mu sync.Mutex // guards the fields below
 	// writer is the writer of the agent's output stream. It is nil until the step has streamed
 	// something.
@@ -76,6 +117,7 @@ type effectKey struct{ of *output }
 type effectOutput struct {
 	id, attempt       string
 	hasChunks, isOver atomic.Bool
+	runes             runeJoiner
 }
 
 // appendEntry queues e for the agent's output stream. All steps share one stream writer for as long
@@ -129,6 +171,11 @@ func (t *Turn[S]) flushStream(ctx context.Context) ([]client.SaveOption, error) 
 func (t *Turn[S]) commitStream(ctx context.Context, err error) error {
 	if err != nil && !isDone(err) {
 		return err
+	}
+	if t.output.runes.end() {
+		if err := t.Stream(ctx, string(utf8.RuneError)); err != nil {
+			return err
+		}
 	}
 	commit, flushErr := t.flushStream(ctx)
 	if flushErr != nil {
@@ -184,7 +231,11 @@ func (t *Turn[S]) resetStream(ctx context.Context) {
 func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) ([]byte, error)) func(context.Context, string) ([]byte, error) {
 	return func(ctx context.Context, key string) ([]byte, error) {
 		effect := &effectOutput{id: id, attempt: rand.Text()}
-		result, err := run(context.WithValue(ctx, effectKey{&t.output}, effect), key)
+		inside := context.WithValue(ctx, effectKey{&t.output}, effect)
+		result, err := run(inside, key)
+		if err == nil && effect.runes.end() {
+			_ = t.Stream(inside, string(utf8.RuneError)) // the step's next flush reports an error
+		}
 		effect.isOver.Store(true)
 		if effect.hasChunks.Load() {
 			t.endEffectStream(ctx, hawser.StreamEntry{Step: id, Commit: err == nil, Reset: err != nil})

@@ -142,3 +142,23 @@ func TestStream_FormerOwner(t *testing.T) {
 		t.Errorf("got %+v, %v", signed, err)
 	}
 }
+
+// Claim: a character that is split across strings arrives whole, also across a save and beside an
+// effect. An incomplete character at the end of a step or an effect becomes U+FFFD.
+func TestStream_SplitCharacter(t *testing.T) {
+	c := hawsertest.Start(t)
+	const face = "😀"
+	err := agent.Run(t.Context(), c, agent.Config[int]{Name: "chat"}, func(ctx context.Context, turn *agent.Turn[int]) error {
+		err := errors.Join(turn.Stream(ctx, "a"+face[:1]), turn.Stream(ctx, face[1:3]), turn.Stream(ctx, 1))
+		_, effectErr := turn.Effect(ctx, "model", hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
+			return nil, errors.Join(turn.Stream(ctx, "b"+"é"[:1]), turn.Stream(ctx, "é"[1:]+face[:2]))
+		})
+		_, saveErr := turn.Save(ctx)
+		return errors.Join(err, effectErr, saveErr, turn.Stream(ctx, face[3:]+face[:3]), agent.Done)
+	})
+	const want = `turn-1="a" turn-1="" turn-1=1 model="b" model="é" model="` + "\ufffd" + `" commit:model commit:turn-1 ` +
+		`turn-2="😀" turn-2="` + "\ufffd" + `" commit:turn-2 end:finished`
+	if got := streamedEvents(t, c, "chat"); err != nil || got != want {
+		t.Errorf("Run returned %v, and the stream is\n%s, want\n%s", err, got, want)
+	}
+}
