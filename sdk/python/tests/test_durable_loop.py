@@ -6,20 +6,24 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import re
+import socket
 import sys
 import threading
+import time
 
 import pytest
-from outside import working
+from outside import command, output, python, working
 from wait import until
 
 from hawserdb import durable
-from hawserdb.durable import shared_loop
+from hawserdb.durable import blocks, monitor, shared_loop
 
 
 @pytest.fixture(autouse=True)
 def log_every_block(monkeypatch):
-    monkeypatch.setattr(shared_loop, "LOG_INTERVAL", 0)
+    monkeypatch.setattr(blocks, "LOG_INTERVAL", 0)
 
 
 async def loop_id():
@@ -72,76 +76,236 @@ def test_the_tasks_of_a_run_end_with_it(db):
     assert tasks[0].cancelled()
 
 
-def test_a_blocking_workflow_is_logged_and_makes_no_other_run_time_out(db, caplog):
-    victim_began, is_blocking, may_end = threading.Event(), threading.Event(), threading.Event()
+async def until_set(event):
+    while not event.is_set():
+        await asyncio.sleep(0.01)
 
-    async def outlast_the_block():
-        victim_began.set()
-        while not is_blocking.is_set():
-            await asyncio.sleep(0.01)
-        return "in time"
+
+@contextlib.contextmanager
+def finally_set():
+    """Yield an event that a blocking workflow waits for. It is set at the end, so that a failed test frees the loop."""
+    event = threading.Event()
+    try:
+        yield event
+    finally:
+        event.set()
+
+
+@pytest.mark.parametrize("is_protocol", [False, True])
+def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monkeypatch, is_protocol):
+    monkeypatch.setattr(monitor, "OVERDUE", 1)
+    monkeypatch.setattr(shared_loop, "GRACE", 2)  # a busy machine needs longer to read the response
+    (client, server), events, threads = socket.socketpair(), [], set()
+
+    async def request():
+        reader, writer = await asyncio.open_connection(sock=client)
+        threads.add(threading.get_ident())
+        events.append("requested")
+        with contextlib.closing(writer):
+            response = await reader.read(2)
+        for _ in range(20):  # as the layers of an HTTP client do
+            await asyncio.sleep(0)
+        threads.add(threading.get_ident())
+        events.append("answered")
+        return response.decode()
 
     @durable.workflow
     async def victim(run):
-        return await run.step("call", outlast_the_block, timeout=60, retries=0)
+        while not events:
+            await asyncio.sleep(0.01)
+        return await run.step("call", request, timeout=2, retries=0)
+
+    def render_invoice():
+        events.append("blocked")
+        may_end.wait(120)
+        events.append("unblocked")
 
     @durable.workflow(name="blocker")
     async def blocker(run):
-        sibling = asyncio.ensure_future(asyncio.sleep(0))
-        loop, task = asyncio.get_running_loop(), asyncio.current_task()
-        is_blocking.set()
+        loop = asyncio.get_running_loop()
+        events.append("ready")
+        while len(events) < 2:
+            await asyncio.sleep(0.01)
         before = loop.time()
-        may_end.wait(0.6)
-        stopped_for = loop.time() - before
-        may_end.wait(120)
-        was_alone = not sibling.done()
-        await sibling
-        return [stopped_for < 0.5, was_alone, asyncio.current_task() is task]
+        if is_protocol:  # such a callback belongs to no run
+            loop.add_writer(server, lambda: (loop.remove_writer(server), render_invoice()))
+            await until_set(may_end)
+        else:
+            render_invoice()
+        return loop.time() - before
 
-    with working(db, victim, blocker):
-        try:
-            waiting = victim.start("victim")
-            assert victim_began.wait(120)
-            blocking = blocker.start("blocker")
-            assert waiting.result(timeout=120) == "in time"
-        finally:
-            may_end.set()
-        assert blocking.result(timeout=120) == [True, True, True]
-    assert "workflow 'blocker' blocks the event loop in run 'blocker'" in caplog.text
+    with server, working(db, victim, blocker), finally_set() as may_end:
+        waiting, blocking = victim.start("victim"), blocker.start("blocker")
+        until(lambda: "in render_invoice" in caplog.text)
+        server.send(b"ok")
+        time.sleep(3)  # the victim's timeout expires
+        may_end.set()
+        assert waiting.result(timeout=120) == "ok"
+        assert blocking.result(timeout=120) >= 3
+    assert events == ["ready", "requested", "blocked", "unblocked", "answered"]
+    assert len(threads) == 1
+    culprit = "the event loop is blocked" if is_protocol else "workflow 'blocker' blocks the event loop in run 'blocker'"
+    assert re.search(f"{culprit}.*loop_per_run.*stack", caplog.text)
+    assert "manual intervention" not in caplog.text
 
 
-def test_a_workflow_can_block_on_the_result_of_another(db):
+def test_timers_keep_their_order_across_a_block_and_can_be_cancelled(db):
     @durable.workflow
-    async def child(run):
+    async def job(run):
+        loop, fired = asyncio.get_running_loop(), []
+        start = loop.time()
+        loop.call_at(start + 0.1, lambda: (fired.append("during"), cancelled.cancel()))
+        cancelled = loop.call_at(start + 0.2, fired.append, "cancelled")
+        loop.call_at(start + 0.3, lambda: 1 / 0)
+        loop.call_at(start + 0.8, fired.append, "after")
+        time.sleep(0.6)
+        await asyncio.sleep(0.3)
+        return [fired, loop.time() - start >= 0.6 + shared_loop.GRACE]
+
+    with working(db, job):
+        assert job.start("a").result(timeout=120) == [["during", "after"], True]
+
+
+@pytest.mark.parametrize("how", ["workflow", "step", "thread of a step"])
+def test_a_workflow_can_block_on_the_result_of_another(db, how):
+    """The awaited run, its child and the run that the child awaits all need the worker, which has one thread."""
+
+    @durable.workflow
+    async def leaf(run):
         return await run.step("loop", loop_id)
 
     @durable.workflow
+    def grandchild(run):
+        return run.step("leaf", lambda: leaf.start("leaf").result(timeout=120))
+
+    @durable.workflow
+    async def child(run):
+        return await run.call(grandchild)
+
+    def wait_for_child():
+        return child.start("child").result(timeout=120)
+
+    @durable.workflow
     async def parent(run):
-        async def wait_for_child():
-            return child.start("child").result(timeout=120)
+        wait = wait_for_child if how == "workflow" else durable.step(timeout=None if how == "step" else 200)(wait_for_child)
+        return wait() != await loop_id()
 
-        return await run.step("child", wait_for_child, retries=0) == await loop_id()
-
-    with working(db, parent, child):
+    with working(db, parent, child, grandchild, leaf, threads=1):
         assert parent.start("parent").result(timeout=120) is True
 
 
-def test_a_lock_that_one_run_holds_across_a_step_does_not_deadlock_another(db):
-    lock, arrived = threading.Lock(), []
+@pytest.mark.parametrize("once", [False, True])
+def test_an_awaited_run_that_has_begun_on_the_loop_is_replayed_unless_that_is_unsafe(db, once):
+    began, calls = threading.Event(), []
 
-    async def until_both_arrived():
-        while len(arrived) < 2:
-            await asyncio.sleep(0.01)
+    async def pay():
+        calls.append(await loop_id())
+        began.set()
+        if len(calls) == 1:
+            await until_set(may_end)
+        return "paid"
+
+    @durable.workflow
+    async def child(run):
+        return await run.step("pay", pay, once=once)
+
+    @durable.workflow
+    async def parent(run):
+        handle = await child.start_async("child")
+        await until_set(began)
+        return durable.result(handle.id, timeout=120)
+
+    with working(db, parent, child), finally_set() as may_end:
+        if once:
+            with pytest.raises(durable.RunFailed, match=r"'child' is in a step that must not be repeated.*loop_per_run"):
+                parent.start("parent").result(timeout=120)
+            may_end.set()
+            assert durable.result("child", timeout=120) == "paid"
+            durable.retry("parent")
+        assert parent.start("parent").result(timeout=120) == "paid"
+    assert len(calls) == len(set(calls)) == (1 if once else 2)
+
+
+LOCKING = """
+import asyncio, os, sys, threading
+from hawserdb import durable
+from hawserdb.durable import blocks
+
+blocks.DEADLOCK = 1
+os.chdir("/")
+lock, arrived = threading.Lock(), []
+
+async def work():
+    while len(arrived) < 2:
+        await asyncio.sleep(0.01)
+
+@durable.workflow
+async def job(run):
+    arrived.append(run.id)
+    with lock:
+        await run.step("work", work)
+    return threading.current_thread().name
+
+@durable.workflow
+async def other(run):
+    return threading.current_thread().name
+"""
+
+
+def test_a_worker_restarts_when_a_run_blocks_on_the_lock_of_another(db, tmp_path):
+    (tmp_path / "locking.py").write_text(LOCKING)
+    output(python("-c", "import locking; locking.job.start('a'); locking.job.start('b')", folder=tmp_path))
+    worker = command("work", "locking", "--ttl", "60", folder=tmp_path)
+    try:
+        assert "hawserdb loop" not in [durable.result(run, timeout=120) for run in "ab"]
+        output(python("-c", "import locking; locking.other.start('c')", folder=tmp_path))
+        assert durable.result("c", timeout=120) == "hawserdb loop"
+        assert worker.poll() is None
+    finally:
+        worker.terminate()
+        output(worker)
+    assert worker.returncode == 0
+
+
+def test_a_long_block_inside_of_a_step_restarts_nothing(db, monkeypatch, caplog):
+    monkeypatch.setattr(blocks, "DEADLOCK", 0.2)
+    monkeypatch.setattr(blocks, "deadlock_listeners", {lambda _: may_end.set()})
+
+    async def call():
+        return may_end.wait(120)
 
     @durable.workflow
     async def job(run):
-        arrived.append(run.id)
-        with lock:
-            await run.step("work", until_both_arrived)
-        return run.id
+        return await run.step("call", call)
 
+    with working(db, job), finally_set() as may_end:
+        job.start("a")
+        until(lambda: may_end.is_set() or caplog.text.count("The loop's stack") > 5)
+        assert not may_end.is_set()
+
+
+@pytest.mark.parametrize("loop_per_run", [False, True])
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_subprocesses_need_no_child_watcher_of_the_policy(db, monkeypatch, loop_per_run):
+    def missing():
+        raise NotImplementedError  # as under uvloop's policy
+
+    monkeypatch.setattr(asyncio.get_event_loop_policy(), "get_child_watcher", missing, raising=False)
+
+    async def tools():
+        first = await asyncio.create_subprocess_exec(sys.executable, "-c", "print(7)", stdout=asyncio.subprocess.PIPE)
+        second = await asyncio.create_subprocess_shell("exit 3")
+        with pytest.raises(FileNotFoundError):
+            await asyncio.create_subprocess_exec("/no/such/tool")
+        return [int((await first.communicate())[0]), await second.wait()]
+
+    @durable.workflow(loop_per_run=loop_per_run)
+    async def job(run):
+        return await run.step("tools", tools)
+
+    assert job.run("main thread") == [7, 3]
     with working(db, job):
-        assert [handle.result(timeout=120) for handle in [job.start("a"), job.start("b")]] == ["a", "b"]
+        assert job.start("worker").result(timeout=120) == [7, 3]
 
 
 def test_an_exit_in_a_task_fails_only_its_run(db):

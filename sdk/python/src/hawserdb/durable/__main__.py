@@ -21,7 +21,7 @@ from ..errors import HawserError
 from ..hold import TTL
 from . import control, inspection
 from .journal import PREFIX
-from .shutdown import SIGNAL_DELAY, run_until_signal
+from .shutdown import SIGNAL_DELAY, Restarter, run_until_signal
 from .worker import GRACE, Worker
 from .workflow import AnyWorkflow, WorkflowFunction
 
@@ -129,6 +129,7 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
     """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
         sys.exit(f"--threads must be at least 1, not {threads}")
+    restarter = Restarter()
     sys.path.insert(0, "")
     try:
         names = vars(importlib.import_module(module))
@@ -142,8 +143,10 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
             sys.exit(f"module {module!r} has two workflows named {item.full_name!r}; rename one with name=")
     if not found:
         sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
+    for workflow in found.values():
+        workflow._loop_per_run |= any(name in workflow._names for name in restarter.isolated)
     worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)
-    run_until_signal(worker, f"working on {', '.join(found)}")
+    run_until_signal(worker, f"working on {', '.join(found)}", restarter)
     if worker.has_left_threads:  # a normal exit would wait for the abandoned threads
         sys.stdout.flush()
         logging.shutdown()

@@ -19,6 +19,7 @@ from .futures import fire
 from .handle import run_client
 from .journal import CHANGED
 from .loops import LoopRunner
+from .parking import run_of_caller
 from .run import AsyncRun, Run, current
 from .steps import MAX_SHOWN, StepCall
 from .stopped import Stopped
@@ -32,7 +33,12 @@ def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunne
         function = functools.partial(function, **execution.restore("keywords", about))
     executing.add(run)
     try:
-        with setting(active_run, run), setting(previous, ""), setting(run_client, execution.journal.claim.own._db):
+        with (
+            setting(active_run, run),
+            setting(run_of_caller, run.id),
+            setting(previous, ""),
+            setting(run_client, execution.journal.claim.own._db),
+        ):
             if inspect.iscoroutinefunction(function):
                 return runner(execution, lambda: _await(function, AsyncRun(run), args))
             return _call(function, run, args)

@@ -4,7 +4,7 @@
 """The event loops on which coroutine workflows run.
 
 Async clients bind their connections to one loop, so the runs of a process share a loop that outlives
-them. See :mod:`.shared_loop` for how that loop survives a workflow that blocks.
+them. See :mod:`.blocks` for what happens when a workflow blocks that loop.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ import functools
 import os
 import threading
 from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from .blocks import BlockMonitor
 from .execution import Execution, setting
 from .shared_loop import BaseLoop, SharedLoop, Tenant, current_tenant
 
@@ -29,6 +31,7 @@ LoopRunner = Callable[[Execution, Callable[[], Coroutine[Any, Any, Any]]], Any]
 """Runs the coroutine of an execution on some loop, blocks until it ends, and returns its result."""
 
 _creating = threading.Lock()
+_monitors: dict[int, BlockMonitor] = {}  # of the shared loop, by process id
 
 
 def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
@@ -40,10 +43,19 @@ def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[A
     with setting(current_tenant, tenant):
         if threading.current_thread() is threading.main_thread():
             return _run_until_complete(_main_loop(os.getpid()), _as_tenant(tenant, workflow))
-        with _creating:
-            loop = _shared_loop(os.getpid())
-        with loop.hosting(tenant) as execution.lag:
-            return _submit(loop, lambda: _as_tenant(tenant, workflow))
+        monitor, outcome = _shared_loop_monitor(), Future[T]()
+        with monitor.hosting(tenant, outcome) as guest:
+            execution.lag = lambda: guest.lag
+            _submit(monitor.loop, lambda: _as_tenant(tenant, workflow), outcome)
+            with contextlib.suppress(concurrent.futures.CancelledError):
+                outcome.exception()
+    return run_on_new_loop(execution, workflow) if outcome.cancelled() else outcome.result()
+
+
+def is_held_back(run_id: str | None = None) -> bool:
+    """Report whether a run would only wait for the shared loop, which is blocked. Without an id, whether every run would."""
+    monitor = _monitors.get(os.getpid())
+    return monitor is not None and monitor.holds_back(run_id)
 
 
 def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
@@ -59,38 +71,24 @@ def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, 
 
 def runner_of(loop: asyncio.AbstractEventLoop) -> LoopRunner:
     """Return a runner for the loop of an application."""
-    return lambda _, workflow: _submit(loop, workflow)
+    return lambda _, workflow: _submit(loop, workflow, Future()).result()
 
 
-@functools.lru_cache(maxsize=1)
-def _shared_loop(_pid: int) -> SharedLoop:
-    loop = SharedLoop()
-    _track_tenants(loop)
-    loop.start()
-    return loop
+def _shared_loop_monitor() -> BlockMonitor:
+    """Return the monitor of the shared loop. The first call in a process starts both."""
+    with _creating:
+        if os.getpid() not in _monitors:
+            loop = SharedLoop()
+            loop.thread.start()
+            _monitors[os.getpid()] = BlockMonitor(loop)
+        return _monitors[os.getpid()]
 
 
 @functools.lru_cache(maxsize=1)
 def _main_loop(_pid: int) -> asyncio.AbstractEventLoop:
     loop = BaseLoop()
-    _track_tenants(loop)
     atexit.register(loop.close)
     return loop
-
-
-def _track_tenants(loop: asyncio.AbstractEventLoop) -> None:
-    """Make a loop record the tasks that each workflow creates outside of its steps.
-
-    Tasks that a step creates are not recorded, because they may belong to a client that other runs use too.
-    """
-
-    def create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
-        task = asyncio.Task(coroutine, loop=loop, **kwargs)
-        if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
-            tenant.tasks.add(task)
-        return task
-
-    loop.set_task_factory(create_task)
 
 
 async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
@@ -112,24 +110,25 @@ def _run_until_complete(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[An
             loop.run_until_complete(asyncio.gather(task, return_exceptions=True))
 
 
-def _submit(loop: asyncio.AbstractEventLoop, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
-    """Run a coroutine on a loop of another thread, and wait for its result."""
-    outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
-    tasks = []  # the loop keeps only weak references
+def _submit(loop: asyncio.AbstractEventLoop, workflow: Callable[[], Coroutine[Any, Any, T]], outcome: Future[T]) -> Future[T]:
+    """Start a coroutine on a loop of another thread, unless ``outcome`` is done or cancelled by then. Return ``outcome``."""
+    tasks: list[asyncio.Task[None]] = []  # the loop keeps only weak references
+
+    def settle(setter: Callable[[Any], None], value: object) -> None:
+        with contextlib.suppress(concurrent.futures.InvalidStateError):
+            setter(value)
 
     async def run() -> None:
         try:
-            outcome.set_result(await workflow())
+            settle(outcome.set_result, await workflow())
         except BaseException as error:  # SystemExit must not stop the loop
-            outcome.set_exception(error)
-
-    def on_done(_: object) -> None:
-        with contextlib.suppress(concurrent.futures.InvalidStateError):
-            outcome.set_exception(asyncio.CancelledError())  # the task was cancelled before it started
+            settle(outcome.set_exception, error)
 
     def start() -> None:
-        tasks.append(loop.create_task(run()))
-        tasks[0].add_done_callback(on_done)
+        if not outcome.done() and outcome.set_running_or_notify_cancel():
+            tasks.append(task := loop.create_task(run()))
+            task.add_done_callback(lambda _: settle(outcome.set_exception, asyncio.CancelledError()))  # if it never started
 
+    outcome.add_done_callback(lambda _: tasks.clear())  # until then, this reference keeps the task alive
     loop.call_soon_threadsafe(start, context=contextvars.copy_context())
-    return outcome.result()
+    return outcome

@@ -1,55 +1,35 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""An event loop that many runs share, and that one blocking run cannot stop.
-
-A workflow may call ``time.sleep``, take a ``threading.Lock`` or wait for another run's result. Two
-mechanisms protect the other runs:
-
-- The loop's clock stops while a callback blocks, so their timeouts do not expire.
-- After a second the monitor *detaches* the blocked thread, and starts another thread that drives the
-  loop. The other callbacks of the blocked run are held back, so the run still sees no concurrency. When
-  the blocked thread next uses the loop, it *attaches*: it waits until the driving thread has exited,
-  and drives the loop again.
-
-Invariant: only one thread at a time changes the loop. A detached thread attaches in ``get_debug``, which
-asyncio calls before it creates any handle or future, and in ``__hash__``, which asyncio calls to look
-up the current task.
-"""
+"""The event loops that Hawser creates. Each stays on one thread, and uses the real clock."""
 
 from __future__ import annotations
 
 import asyncio
+import collections
 import concurrent.futures
 import contextlib
 import contextvars
 import functools
-import pathlib
+import math
 import sys
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from types import FrameType
-from typing import Any
+from typing import Any, NamedTuple
 
-from .claim import log
 from .execution import Execution, inside, previous
-from .journal import FORMAT
 
-MIN_BLOCK = 0.05  # seconds that a callback may block before the loop's clock stops
-LOGGED_BLOCK = 0.5  # seconds that a callback may block before its workflow is logged
-LOG_INTERVAL = 60.0  # min seconds between two log lines about one workflow
-POLL_INTERVAL, DETACH_POLLS = 0.2, 5  # counted instead of timed, because the whole process may have been suspended
-UNSAFE_FILES = (str(pathlib.Path(asyncio.__file__).parent), __file__)  # a thread in this code may be changing the loop
+BLOCK = 0.5  # seconds for which the loop must be unresponsive to count as blocked
+GRACE = 0.5  # seconds after a block, at which the timers fire that expired during the block
+TIMERS_FORMAT = 3  # the first format of runs that records timers
 
 if sys.platform == "win32":
     _PlatformLoop = asyncio.ProactorEventLoop
 else:
     _PlatformLoop = asyncio.SelectorEventLoop
-
-Callback = tuple[Callable[..., object], tuple[Any, ...], contextvars.Context]
 
 
 class Tenant:
@@ -58,13 +38,17 @@ class Tenant:
     def __init__(self, execution: Execution) -> None:
         self.execution, self.workflow, self.run_id = execution, execution.journal.workflow_name, execution.id
         self.tasks: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
-        self.held: list[Callback] | None = None  # callbacks held back while the tenant is detached
+        """The workflow's task, and the tasks that it has created outside of its steps."""
+        self.unstarted: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
+        """The tasks that have neither reached a step nor created a task."""
+        self.scheduled = 0
+        """Counts the tenant's callbacks. The tenant is idle if an iteration of the loop leaves the count unchanged."""
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="asyncio")
 
-    def is_outside_of_steps(self) -> bool:
-        """Report whether the caller is the workflow's own code, and not the function of a step."""
-        attempt = inside.get()
+    def is_outside_of_steps(self, context: contextvars.Context | None = None) -> bool:
+        """Report whether the caller, or the code in a context, is the workflow's own code, and not the function of a step."""
+        attempt = inside.get() if context is None else context.get(inside)
         return attempt is None or attempt.execution is not self.execution
 
     def close(self) -> None:
@@ -77,86 +61,23 @@ class Tenant:
 current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar("hawserdb tenant", default=None)
 
 
+def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
+    """Create a task, and record it for its tenant. A task of a step may belong to a client that other runs use too."""
+    task = asyncio.Task(coroutine, loop=loop, **kwargs)
+    if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
+        tenant.tasks.add(task)
+        tenant.unstarted.add(task)
+        if creator := asyncio.current_task(loop):
+            tenant.unstarted.discard(creator)
+    return task
+
+
 class BaseLoop(_PlatformLoop):
     """A loop on which each tenant has its own default executor and its own timers."""
 
-    def call_at(  # type: ignore[override]
-        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
-    ) -> asyncio.TimerHandle:
-        """Schedule a callback for a time."""
-        context = contextvars.copy_context() if context is None else context
-        tenant = context.get(current_tenant)
-        if not (tenant and tenant.is_outside_of_steps() and tenant.execution.journal.format == FORMAT):
-            return super().call_at(when, callback, *args, context=context)
-        self.get_debug()  # attaches a detached thread
-        call_at = functools.partial(super().call_at, context=context)
-        return tenant.execution.timers.schedule(call_at, self.time, when, lambda: callback(*args), previous.get() or "")
-
-    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
-        """Call a function on a thread."""
-        tenant = current_tenant.get()
-        return super().run_in_executor(executor or (tenant.executor if tenant else None), func, *args)
-
-
-class _Exit(SystemExit):
-    """Ends ``run_forever`` from a callback. asyncio lets only SystemExit and KeyboardInterrupt through."""
-
-    def __init__(self, exited: threading.Event | None) -> None:
-        self.exited = exited  # set when the thread has left the loop; with None the thread starts the loop again
-
-
-@dataclass(eq=False)
-class _Call:
-    """A callback of a tenant that is running."""
-
-    tenant: Tenant
-    thread: int = field(default_factory=threading.get_ident)
-    started: float = field(default_factory=time.monotonic)
-    task: asyncio.Task[Any] | None = None
-    was_detached: bool = False
-
-
-class SharedLoop(BaseLoop):
-    """The loop of a worker. It runs until the process exits."""
-
     def __init__(self) -> None:
-        self._detached: dict[int, _Call] = {}  # by thread
-        self._drivers: set[int] = set()
-        self._call: _Call | None = None
-        self._clock: tuple[float, float | None] = 0.0, None  # the lag so far, and the time from which it grows
-        self._tenants: set[Tenant] = set()
-        self._logged: dict[str, float] = {}  # when each workflow was last logged
-        self._changed = threading.Condition()  # guards _tenants and _detached
         super().__init__()
-
-    def start(self) -> None:
-        """Start the threads that drive and monitor the loop."""
-        self._start_driver()
-        threading.Thread(target=self._monitor, name="hawserdb loop monitor", daemon=True).start()
-
-    @contextlib.contextmanager
-    def hosting(self, tenant: Tenant) -> Iterator[Callable[[], float]]:
-        """Register a tenant. Yield a function that returns the seconds for which the loop has been blocked since."""
-        with self._changed:
-            if not self._tenants:
-                self._clock = 0.0, None  # no run has a timer, so the clock can catch up
-            self._tenants.add(tenant)
-            self._changed.notify_all()
-            before = self._lag()
-        try:
-            yield lambda: max(self._lag() - before, 0)
-        finally:
-            with self._changed:
-                self._tenants.remove(tenant)
-
-    def time(self) -> float:
-        """Return the monotonic time, less the time for which one run has blocked the others."""
-        lag, stopped_at = self._clock
-        return (time.monotonic() if stopped_at is None else min(time.monotonic(), stopped_at)) - lag
-
-    def _lag(self) -> float:
-        lag, stopped_at = self._clock
-        return lag if stopped_at is None else lag + max(time.monotonic() - stopped_at, 0)
+        self.set_task_factory(_create_task)
 
     def call_soon(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
@@ -164,126 +85,154 @@ class SharedLoop(BaseLoop):
         """Schedule a callback."""
         context = contextvars.copy_context() if context is None else context
         if tenant := context.get(current_tenant):
-            return super().call_soon(self._dispatch, tenant, (callback, args, context), context=context)
+            tenant.scheduled += 1
+            return self._call_soon_for_tenant(callback, args, context)
         return super().call_soon(callback, *args, context=context)
 
-    def get_debug(self) -> bool:
-        """Attach the calling thread. Debug mode is off, because it rejects a change of threads."""
-        self._attach()
+    def _call_soon_for_tenant(
+        self, callback: Callable[..., object], args: tuple[Any, ...], context: contextvars.Context
+    ) -> asyncio.Handle:
+        return super().call_soon(callback, *args, context=context)
+
+    def call_at(  # type: ignore[override]
+        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
+    ) -> asyncio.TimerHandle:
+        """Schedule a callback for a time."""
+        context = contextvars.copy_context() if context is None else context
+        tenant = context.get(current_tenant)
+        if not (tenant and tenant.is_outside_of_steps() and tenant.execution.journal.format >= TIMERS_FORMAT):
+            return self._set_timer(when, callback, *args, context=context)
+        call_at = functools.partial(self._set_timer, context=context)
+        return tenant.execution.timers.schedule(call_at, self.time, when, lambda: callback(*args), previous.get() or "")
+
+    def _set_timer(
+        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context
+    ) -> asyncio.TimerHandle:
+        return super().call_at(when, callback, *args, context=context)
+
+    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
+        """Call a function on a thread."""
+        tenant = current_tenant.get()
+        return super().run_in_executor(executor or (tenant.executor if tenant else None), func, *args)
+
+    if sys.platform != "win32" and sys.version_info < (3, 14):
+
+        async def _make_subprocess_transport(self, *args: Any, **kwargs: Any) -> asyncio.SubprocessTransport:
+            """Start a subprocess as asyncio does, but without the policy's child watcher, which uvloop's policy lacks."""
+            started = self.create_future()
+            transport = asyncio.unix_events._UnixSubprocessTransport(self, *args, waiter=started, **kwargs)  # type: ignore[attr-defined]
+            _child_watcher().add_child_handler(transport.get_pid(), self._child_watcher_callback, transport)  # type: ignore[attr-defined]
+            try:
+                await started
+            except (Exception, asyncio.CancelledError):
+                transport.close()
+                await transport._wait()
+                raise
+            return transport  # type: ignore[no-any-return]
+
+
+if sys.platform != "win32" and sys.version_info < (3, 14):
+    _child_watcher = functools.cache(asyncio.ThreadedChildWatcher)
+
+
+class Call(NamedTuple):
+    """A callback of a tenant that is running."""
+
+    tenant: Tenant
+    context: contextvars.Context
+
+
+@dataclass
+class _Timer:
+    context: contextvars.Context
+    callback: Callable[..., object]
+    args: tuple[Any, ...]
+    handle: asyncio.TimerHandle = field(init=False)
+
+
+class SharedLoop(BaseLoop):
+    """The loop of a worker. It runs until the process exits, and :mod:`.blocks` monitors it.
+
+    After a block, a response and its timeout may both be due. The timer then waits for GRACE, so that the response wins.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.thread = threading.Thread(target=contextvars.Context().run, args=(self._drive,), name="hawserdb loop", daemon=True)
+        self.call: Call | None = None
+        self.turn = 0  # changes whenever a callback of a tenant begins or ends
+        self.after_block: Callable[[Call | None], None] = lambda _: None
+        self._is_pinged = False
+        self._unblocked_at = -math.inf  # the end of the last block
+        self._late: collections.deque[tuple[float, _Timer]] = collections.deque()  # each with its new time
+
+    def ping(self) -> bool:
+        """Report whether the last ping is unanswered, and otherwise send another one. The monitor's thread calls it."""
+        if self._is_pinged:
+            return True
+        self._is_pinged = True
+        self.call_soon_threadsafe(self._pong, time.monotonic())
         return False
 
-    def __hash__(self) -> int:
-        self._attach()
-        return id(self)
+    def _pong(self, sent_at: float) -> None:
+        self._is_pinged = False
+        self._note_if_blocked(max(sent_at, self._unblocked_at))
 
-    def is_running(self) -> bool:
-        """Report whether the loop runs. A thread that is about to drive it gets False."""
-        return asyncio._get_running_loop() is self or (bool(self._drivers) and threading.get_ident() not in self._drivers)
-
-    def _start_driver(self) -> None:
-        threading.Thread(target=self._drive, name="hawserdb loop", daemon=True).start()
+    def _note_if_blocked(self, since: float) -> bool:
+        if was_blocked := (now := time.monotonic()) - since >= BLOCK:
+            self._unblocked_at = now
+        return was_blocked
 
     def _drive(self) -> None:
-        self._drivers.add(threading.get_ident())
         while True:
-            try:
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):  # raised in a task, which also has it as its result
                 self.run_forever()
-            except _Exit as request:
-                if request.exited:
-                    self._drivers.remove(threading.get_ident())
-                    request.exited.set()
-                    return
-            except (SystemExit, KeyboardInterrupt):  # raised in a task, which also has it as its result
-                pass
 
-    def _dispatch(self, tenant: Tenant, callback: Callback) -> None:
-        if tenant.held is not None:
-            tenant.held.append(callback)
-            return
-        call = _Call(tenant)
-        self._enter(call)
+    def _call_soon_for_tenant(
+        self, callback: Callable[..., object], args: tuple[Any, ...], context: contextvars.Context
+    ) -> asyncio.Handle:
+        return super()._call_soon_for_tenant(self._dispatch, (context, callback, args), context)
+
+    def _dispatch(self, context: contextvars.Context, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
+        tenant, began = context.get(current_tenant), time.monotonic()
+        self.call, self.turn = tenant and Call(tenant, context), self.turn + 1
         try:
-            callback[0](*callback[1])
+            callback(*args)
         finally:
-            self._attach()
-            self._leave()
-            if time.monotonic() - call.started >= LOGGED_BLOCK:
-                self._log_block(tenant, None)
-            if call.was_detached:
-                held: list[Callback] = tenant.held or []
-                tenant.held = None
-                for function, args, context in held:
-                    self.call_soon(function, *args, context=context)
-        if call.was_detached:
-            raise _Exit(None)  # other threads have run the rest of this iteration
+            call, self.call, self.turn = self.call, None, self.turn + 1
+            if self._note_if_blocked(began):
+                self.after_block(call)
 
-    def _enter(self, call: _Call) -> None:
-        self._call = call
-        if len(self._tenants) > 1:
-            self._clock = self._lag(), time.monotonic() + MIN_BLOCK
+    def _set_timer(
+        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context
+    ) -> asyncio.TimerHandle:
+        timer = _Timer(context, callback, args)
+        handle = super()._set_timer(when, self._expire, timer, context=context)
+        timer.handle = handle
+        return handle
 
-    def _leave(self) -> None:
-        self._call, self._clock = None, (self._lag(), None)
-
-    def _monitor(self) -> None:
-        last, polls = None, 0
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: self._tenants)
-            time.sleep(POLL_INTERVAL)
-            call = self._call
-            last, polls = call, polls + 1 if call is last else 0
-            if call and polls >= DETACH_POLLS:
-                self._log_block(call.tenant, sys._current_frames().get(call.thread))
-                if self._detach(call):
-                    polls = 0
-
-    def _detach(self, call: _Call) -> bool:
-        """Give the loop to a new thread if other runs need it, and report whether that happened."""
-        with self._changed:
-            if not self._tenants - {call.tenant}:
-                return False
-            self._detached[call.thread] = call  # first, so that the thread cannot enter the loop after the check below
-            frame = sys._current_frames().get(call.thread)
-            if self._call is not call or not frame or frame.f_code.co_filename.startswith(UNSAFE_FILES):
-                del self._detached[call.thread]
-                return False
-            call.was_detached, call.tenant.held = True, call.tenant.held or []
-            if sys.version_info < (3, 14):  # later versions keep the current task per thread
-                call.task = asyncio.current_task(self)
-                if call.task:
-                    asyncio._leave_task(self, call.task)
-            self._leave()
-            self._start_driver()
-            return True
-
-    def _attach(self) -> None:
-        """Make the calling thread the loop's driver again, if it is detached."""
-        if not self._detached or threading.get_ident() not in self._detached:
+    def _expire(self, timer: _Timer) -> None:
+        due = self._unblocked_at + GRACE if timer.handle.when() <= self._unblocked_at else -math.inf
+        if not self._late and due <= self.time():
+            self._fire(timer)
             return
-        with self._changed:
-            call = self._detached.pop(threading.get_ident(), None)
-        if call is None:
-            return
-        exited = threading.Event()
-        self.call_soon_threadsafe(_exit_driver, exited)
-        exited.wait()
-        if call.task:
-            asyncio._enter_task(self, call.task)
-        self._enter(call)
+        self._late.append((due, timer))  # a timer that has expired after the block queues too, so that timers keep their order
+        if len(self._late) == 1:
+            super()._set_timer(due, self._fire_late, context=contextvars.Context())
 
-    def _log_block(self, tenant: Tenant, frame: FrameType | None) -> None:
-        if time.monotonic() < self._logged.get(tenant.workflow, -LOG_INTERVAL) + LOG_INTERVAL:
-            return
-        self._logged[tenant.workflow] = time.monotonic()
-        log.warning(
-            "workflow %r blocks the event loop in run %r%s, which delays other runs; "
-            "if this recurs, use await asyncio.to_thread(...) there, or set loop_per_run=True if runs share no async client",
-            tenant.workflow,
-            tenant.run_id,
-            f" at {frame.f_code.co_filename}:{frame.f_lineno}" if frame else "",
-        )
+    def _fire(self, timer: _Timer) -> None:
+        handle = timer.handle
+        del timer.handle  # breaks the reference cycle
+        if not handle.cancelled():
+            self._dispatch(timer.context, timer.callback, timer.args)
 
-
-def _exit_driver(exited: threading.Event) -> None:
-    raise _Exit(exited)
+    def _fire_late(self) -> None:
+        """Fire the next late timer. The timer after it waits for one iteration, so that a sleep wins against its timeout."""
+        try:
+            while timer := self._late.popleft()[1]:
+                timer.context.run(self._fire, timer)
+                if not self._late or self._late[0][0] + GRACE > self.time():  # slow iterations must not starve the timers
+                    break
+        finally:
+            if self._late:
+                super()._set_timer(max(self._late[0][0], self.time()), self._fire_late, context=contextvars.Context())

@@ -14,13 +14,13 @@ from concurrent.futures import Future
 from typing import Any
 
 from .._http import Interrupt
-from .._waits import Wait
+from .._waits import Wait, can_suspend
 from ..agent import Agent
 from ..errors import HawserError, Invalid, NotFound
 from ..hold import LONG_POLL, now
 from ..version import Version
 from .journal import OPEN, PREFIX, STATUS
-from .parking import counters_of_caller, parked
+from .parking import awaiting, counters_of_caller, parked
 from .stopped import Stopped
 
 POLL = 0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
@@ -39,9 +39,18 @@ async def wait_for(
     query: dict[str, Any] = {} if while_open is None else {"label": f"{STATUS}={OPEN}"}
     is_parked = not counters_of_caller()  # a worker must not take another run unless this one really has to wait
     seconds = (while_open or 0) if is_parked else 0
+    refusals: list[str] = []
+
+    def refuse(reason: str) -> None:
+        refusals.append(reason)
+        interrupt.fire()
+
     with contextlib.ExitStack() as stack:
-        while not stop.done():
-            found = await _show_later(agent, query, min(seconds, LONG_POLL), stop, interrupt)
+        stack.enter_context(awaiting(agent.name.removeprefix(PREFIX), blocks=not await can_suspend(), refuse=refuse))
+        while not (stop.done() or refusals):
+            found = await _show_later(agent, query, min(seconds, LONG_POLL), interrupt)
+            if found is None:
+                break
             version, owner = _version_of(agent, found)
             if (seconds := remaining(version, owner)) <= 0:
                 state = base64.b64decode(found.get("state_base64", ""))
@@ -50,7 +59,7 @@ async def wait_for(
             if not is_parked:
                 is_parked = True
                 stack.enter_context(parked())
-    raise Stopped
+    raise RuntimeError(refusals[0]) if refusals else Stopped
 
 
 def newest(agent: Agent) -> tuple[Version, str]:
@@ -58,14 +67,14 @@ def newest(agent: Agent) -> tuple[Version, str]:
     return _version_of(agent, _show(agent))
 
 
-async def _show_later(agent: Agent, query: dict[str, Any], seconds: float, stop: Future[None], interrupt: Interrupt) -> Any:
-    """Describe an agent when it no longer matches a query, or after some seconds."""
+async def _show_later(agent: Agent, query: dict[str, Any], seconds: float, interrupt: Interrupt) -> Any:
+    """Describe an agent when it no longer matches a query, or after some seconds. Return None after the interrupt."""
     query = {**query, "wait_ms": math.ceil(1000 * seconds)}
     try:
         return (await agent._db._request("GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt)).json()
     except HawserError as error:
-        if stop.done():
-            raise Stopped from None
+        if interrupt.fired.is_set():
+            return None
         if error.code not in ("unimplemented", "not_found"):
             raise
         if error.code == "unimplemented" and "version" in query:
