@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ._stream_writer import encode_chunk
+from ._stream_writer import Halves, encode_chunk, well_formed
 from .durable import stream
 from .durable.execution import inside
 
@@ -17,6 +17,7 @@ class TextStream:
 
     def __init__(self) -> None:
         self._pieces: list[str] = []
+        self._halves = Halves()
 
     def _add(self, data: bytes) -> None:
         raise NotImplementedError
@@ -25,14 +26,15 @@ class TextStream:
         raise NotImplementedError
 
     def write(self, text: str) -> None:
-        """Append text. A lone surrogate becomes a question mark."""
+        """Append text. A surrogate pair may be split across two calls."""
+        text = self._halves.feed(text)
         for start in range(0, len(text), MAX_PIECE):
             self._pieces.append(piece := text[start : start + MAX_PIECE])
-            self._add(encode_chunk(piece.encode(errors="replace").decode()))
+            self._add(encode_chunk(piece))
 
     def replace(self, text: str) -> None:
         """Make readers show exactly ``text``. They get a reset unless it continues the text that they show."""
-        shown = "".join(self._pieces)
+        shown, text, self._halves = "".join(self._pieces), well_formed(text), Halves()
         if not text.startswith(shown):
             self._reset()
             self._pieces, shown = [], ""
