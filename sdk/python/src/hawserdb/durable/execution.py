@@ -267,7 +267,7 @@ class Execution:
         if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
             self.timers.suspend(since, wake)
             self.clock.skip_to(wake)
-        elif waits and self.run_child:  # the caller of the run blocks anyway
+        elif waits and self.run_child and not self.journal.claim.gives_way:  # the caller of the run blocks anyway
             return
         elif left > LONG or (left > SHORT and (waits or self.is_blocking_others())):
             self.timers.suspend(since, wake)
@@ -365,7 +365,7 @@ class Execution:
         attempt = Attempt(self, key, self.now(), self.now() + limit)
         self._toggle(attempt)
         try:
-            with setting(inside, attempt), setting(previous, ""):
+            with self.journal.claim.running.attempt(), setting(inside, attempt), setting(previous, ""):
                 yield attempt
         finally:
             self._toggle(attempt)

@@ -39,6 +39,7 @@ from .journal import (
     is_failure,
     wake_of,
 )
+from .running import has_running_steps
 from .wait import newest as newest
 from .wait import wait_for
 
@@ -194,6 +195,9 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
     steps = {key: step for key, step in found.get("steps", {}).items() if "began" in step or state != CANCELLED}
     failures = [text for text, choices in questions.items() if is_failure(text, choices)] if state == WAITING else []
+    shown = {key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)}
+    if shown and state == CANCELLED and not has_running_steps(agent):
+        shown = dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
         workflow=display_name(version.labels[WORKFLOW]),
@@ -203,7 +207,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
         reason=reason_of(failures[0]) if failures else found.get("cancelled", ""),
         questions=questions,
-        steps={key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)},
+        steps=shown,
     )
 
 

@@ -13,7 +13,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from .._queue import LISTEN, RATE, Grant
+from .._queue import LISTEN, Grant
 from .._takeover import follows_expired_claim
 from .._values import Values
 from ..agent import Agent, Owned
@@ -24,6 +24,7 @@ from ..message import Messages
 from ..version import FINISHED
 from .appends import Document
 from .claim import Claim
+from .limit import limit_labels
 from .records import POSITIONS, Records, encode
 
 if TYPE_CHECKING:
@@ -137,9 +138,9 @@ def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
     return [child for child in [*children] if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
 
 
-def limit_labels(state: Mapping[str, Any]) -> dict[str, str]:
-    """Return the labels of a run's limit. The rate applies only until the run has started."""
-    return {name: value for name, value in state.get("limit", {}).items() if name != RATE or "starts" not in state}
+def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Report whether a failed run has been answered, so that its next execution is a retry."""
+    return any("answer" in asked and (text.startswith(FAILED) or text == DIED) for text, asked in questions.items())
 
 
 def has_outcome(record: Mapping[str, Any]) -> bool:
@@ -418,7 +419,9 @@ class Journal:
         status, wake = self._status
         labels = labels_of(self.about["workflow"], status, wake)
         labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
-        labels |= {} if FINISHED in labels else limit_labels(self.about)
+        if FINISHED not in labels and "limit" in self.about:
+            sleeps_until = wake if status == SLEEPING else math.inf
+            labels |= limit_labels(self.about, is_retried=is_retried(self.questions), wake=sleeps_until)
         if FINISHED in labels and self.parent:
             labels[PARENT] = PREFIX + self.parent["id"]
         if self.children_to_cancel:

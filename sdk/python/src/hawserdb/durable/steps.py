@@ -340,6 +340,11 @@ class Step:
         while True:
             if due is not None:
                 await self._pause(due)
+            while failures and not self._is_cancelled and (take_start := self._journal.claim.take_start):
+                if (again_at := await self._ask_cluster(take_start)) is None:
+                    await self._check()
+                    break
+                await self._pause(again_at)
             if self._is_cancelled:
                 return await self._save(self._record or self._base)
             began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
