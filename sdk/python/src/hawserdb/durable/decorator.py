@@ -154,6 +154,10 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
 def _context_of_run(name: str) -> contextvars.Context | None:
     """Return a context that has the caller's run, or None outside a run."""
     context = contextvars.copy_context() if active_run.get() else _submitted_by.get()
+    if context and cast("Run", context[active_run])._is_in_fork():
+        if not context.get(inside):
+            _warn_of_fork(name)
+        return None
     if not context and executing and threading.current_thread() is not threading.main_thread():
         _warn_of_thread(name)
     attempt = context.get(inside) if context else None
@@ -170,6 +174,11 @@ def _warn_of_thread(name: str) -> None:
         "if a workflow started that thread, use a ThreadPoolExecutor or contextvars.copy_context().run",
         name,
     )
+
+
+@functools.cache
+def _warn_of_fork(name: str) -> None:
+    log.warning("step %r was called in a forked process, and is not recorded; use the process pool inside of a step", name)
 
 
 @functools.cache

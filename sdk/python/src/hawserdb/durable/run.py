@@ -11,6 +11,7 @@ import datetime
 import inspect
 import linecache
 import math
+import os
 import sys
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
@@ -56,9 +57,18 @@ class Run:
     def __init__(self, execution: Execution) -> None:
         self.id = execution.id
         """The id with which the run was started."""
-        self._execution = execution
+        self._own_execution, self._pid = execution, os.getpid()
         self._cleanup: dict[object, StepCall] = {}
         self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = weakref.WeakKeyDictionary()
+
+    def _is_in_fork(self) -> bool:
+        return os.getpid() != self._pid
+
+    @property
+    def _execution(self) -> Execution:
+        if self._is_in_fork():
+            raise RuntimeError(f"run {self.id!r} cannot be used in a forked process; use the process pool inside of a step")
+        return self._own_execution
 
     @overload
     def step(
