@@ -13,11 +13,11 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
 from .._clock import ClusterClock
-from .._stream_writer import Output
+from .._stream_writer import Halves, Output, encode_chunk
 from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import now
@@ -73,6 +73,7 @@ class Attempt:
     is_slow: bool = False
     overdue: int = 0
     output: Output | None = None  # the chunks that the attempt has streamed
+    halves: Halves = field(default_factory=Halves)
 
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
@@ -103,6 +104,7 @@ class Execution:
         self.count = 0
         """The number of steps that the program has reached."""
         self.streamed = 0  # the number of values that the program has streamed outside of steps
+        self.halves = Halves()  # of the strings outside of steps
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""
         self.signal_delay = 0.0  # seconds by which a shutdown may become known after an error that it caused
@@ -370,6 +372,8 @@ class Execution:
         finally:
             self._toggle(attempt)
             if attempt.output:
+                if rest := attempt.halves.end():
+                    attempt.output.add(encode_chunk(rest))
                 attempt.output.is_closed = True
 
     def _toggle(self, attempt: Attempt) -> None:

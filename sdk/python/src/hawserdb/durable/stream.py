@@ -67,14 +67,15 @@ def stream_of(journal: Journal) -> RunStream:
 
 def add(execution: Execution, value: Any) -> StreamWriter:
     """Queue a value for the caller's step without waiting, and return the writer that sends it."""
-    data, attempt = encode_chunk(value), inside.get()
+    attempt = inside.get()
     if attempt and attempt.execution is execution:
-        return add_to(attempt, data)
+        return add_to(attempt, encode_chunk(attempt.halves.feed(value)))
     if previous.get() is None:
         raise Invalid(
             f"run {execution.id!r} cannot stream from this thread, because the thread belongs to no step; "
             "start its function with contextvars.copy_context().run"
         )
+    data = encode_chunk(execution.halves.feed(value))
     execution.check()
     stream = stream_of(execution.journal)
     with execution.lock:
