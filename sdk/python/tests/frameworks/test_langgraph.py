@@ -320,8 +320,9 @@ def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is
         assert found["text"] == question
         reply(hawser, found, answer)
         assert waiting(saver) == []
-        assert next(answered) == config
-        graph.invoke(None, config)
+        resumed = next(answered)
+        assert resumed["configurable"]["thread_id"] == "1 ö"
+        graph.invoke(None, resumed)
     answered.close()
     assert graph.get_state(config).values == {"log": ["yes", {"sure": 1.5}]}
 

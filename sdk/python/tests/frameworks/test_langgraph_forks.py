@@ -132,7 +132,7 @@ def test_an_answer_resumes_the_copy(hawser, prefix):
         answered = saver.answered()
         config = next(answered)
         answered.close()
-        assert config == at("trial")
+        assert config["configurable"]["thread_id"] == "trial"
         assert graph.invoke(None, config)["answer"] == "yes"
     assert graph.get_state(at("real")).interrupts
 

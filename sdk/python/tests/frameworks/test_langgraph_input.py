@@ -143,7 +143,7 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
     for user in ("anna", "bob"):
         echo(secret).invoke({"messages": ["hello"]}, at(f"of {user}", user=user))
     labels = {key for agent in saver.hawser.agents(saver._prefix) for key in agent.version.labels}
-    assert labels == {"checkpoint", "step", "source", "status"}
+    assert labels == {"checkpoint", "step", "source", "status", "request"}
     assert list(secret.threads(filter={"user": "bob"})) == ["of bob"]
     assert len(list(secret.list(None, filter={"user": "bob"}))) == 3
 

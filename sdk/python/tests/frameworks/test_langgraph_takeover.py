@@ -114,7 +114,7 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
     expected |= {"closed": "cancelled", "unread": "cancelled"}
     assert {thread: labels(saver, thread)["status"] for thread in expected} == expected
     for _ in range(4):  # listing a thread does not count as an attempt
-        assert list(saver.unfinished()) == [at("dies")]
+        assert [config["configurable"]["thread_id"] for config in saver.unfinished()] == ["dies"]
     graph = supervisor(saver, tmp_path)
     for config in saver.unfinished():
         assert crashes(saver) == {}

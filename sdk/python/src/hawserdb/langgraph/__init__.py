@@ -7,9 +7,18 @@ from .._extra import extra
 
 with extra("langgraph"):
     from ._migrate import copy_threads, verify_threads
-    from .errors import CheckpointGone, ConcurrentRun
+    from .errors import CannotResume, CheckpointGone, ConcurrentRun
     from .resumer import Resumer
     from .saver import HawserSaver
     from .store import HawserStore
 
-__all__ = ["CheckpointGone", "ConcurrentRun", "HawserSaver", "HawserStore", "Resumer", "copy_threads", "verify_threads"]
+__all__ = [
+    "CannotResume",
+    "CheckpointGone",
+    "ConcurrentRun",
+    "HawserSaver",
+    "HawserStore",
+    "Resumer",
+    "copy_threads",
+    "verify_threads",
+]

@@ -7,36 +7,45 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Mapping
+import logging
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from langchain_core.callbacks import AsyncCallbackHandler, BaseCallbackHandler
 from langchain_core.callbacks.manager import AsyncRunManager, BaseRunManager
-from langgraph.checkpoint.base import Checkpoint
-from langgraph.checkpoint.serde.types import TASKS
+from langgraph.checkpoint.base import Checkpoint, CheckpointTuple
+from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, TASKS
 from langgraph.types import Command
 
 from ..agent import Owned
 from ..aio import _call
 from ..errors import Busy, HawserError
 from ..hold import Hold
+from ._interrupts import ANSWERED
 from ._monitor import RunMonitor
-from ._status import CANCELLED, DONE, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
+from ._request import RESUMED_ID, Request, is_by_id
+from ._status import CANCELLED, CRASHED, DECLINED, DONE, DRAINED, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
 from ._thread import CheckpointLog
-from .caller import Loop
-from .errors import ConcurrentRun
+from .caller import NULL_TASK, Loop
+from .errors import CannotResume, ConcurrentRun
 from .labels import label_of
+from .record import Record, Value
 
 if TYPE_CHECKING:
     from ._takeover import Takeover
 
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
+MAX_REASON = 512  # bytes of a label
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
+TOPIC_TAG = "v2:"  # release 0.3.0 does not claim topics with this tag; it would ignore the run's request
 
 
-def topic_of(name: str | None) -> str:
-    """Return the topic of the queue for the crashed threads of a graph with this name."""
-    return "" if not name or name == DEFAULT_NAME else label_of(name)
+def topics_of(name: str | None) -> tuple[str, str]:
+    """Return the topics of the queues for the crashed threads of a graph with this name: of this release, and of 0.3.0."""
+    topic = "" if not name or name == DEFAULT_NAME else label_of(name)
+    return TOPIC_TAG + topic, topic
 
 
 class Run:
@@ -45,7 +54,19 @@ class Run:
     def __init__(self, log: CheckpointLog, prefix: str, monitor: RunMonitor, loop: Loop, takeover: Takeover | None) -> None:
         self._log, self._prefix, self._monitor, self._takeover = log, prefix, monitor, takeover
         self._loop: Loop | None = loop
-        self._topic, self._triggers = topic_of(loop.name), loop.triggers
+        self._topic, self._triggers = topics_of(loop.name)[0], loop.triggers
+        self.request = Request("")
+        self.stored: Value | None = None
+        """The serialized request."""
+        self.is_resumed = False
+        """Whether the run continues a stored request, after a crash or an answer in the console."""
+        self.has_new_answer = False
+        """Whether the run is the first one to receive an answer from the console."""
+        self.is_takeover = takeover is not None
+        self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
+        self._saves_command = False  # whether the run begins by saving the writes of a Command
+        self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
+        self._ended_tasks: tuple[str, dict[str, str]] = "", {}  # a checkpoint, and the first channel that each task has written
         self.lock: Hold | None = None
         """The lock of ``writers="one"``."""
         self.hold: Hold | None = None
@@ -73,9 +94,114 @@ class Run:
             except Busy:
                 raise ConcurrentRun(f"another run is in progress on thread {self._log.place.thread!r}") from None
 
+    def prepare(
+        self,
+        record: Record | None,
+        saved: CheckpointTuple | None,
+        serde: SerializerProtocol,
+        *,
+        store_context: bool,
+        is_secret: bool,
+    ) -> None:
+        """Record the arguments of the run, which has read its first checkpoint. A resumed run gets the stored arguments instead."""
+        assert self._loop  # noqa: S101
+        loop, takeover, where = self._loop, self._takeover, self._loop.config["configurable"]
+        self._expected = (self._log.newest,)
+        command = loop.input if isinstance(loop.input, Command) else None
+        answer, is_addressed = command and command.resume, bool(where.get("checkpoint_id"))
+        if loop.input is None and not is_addressed:
+            self.has_new_answer = not takeover and self._is_answered(record)
+            if self.has_new_answer or RESUMED_ID in where or (takeover and not takeover.has_begun):
+                self._restore(loop, record, saved, serde, is_secret=is_secret)
+                return
+        request = Request.of(loop, serde, store_context=store_context)
+        if record and saved:
+            is_branch = saved.metadata.get("source") in ("update", "fork")
+            is_replay = is_addressed and answer is None
+            if is_replay:
+                request = replace(request, replay=(is_branch and record.parent) or record.id)
+            forks = is_replay and (not is_branch or record.id != self._log.newest)
+            if (command or loop.input is None) and not forks:
+                self._origin, request = record.id, request.with_answers(answer, saved.pending_writes or [])
+                self._saves_command = bool(command and (command.update or command.goto or not is_by_id(answer)))
+        self.request, self.stored = request, request.dump(serde)
+
+    def _is_answered(self, record: Record | None) -> bool:
+        """Report whether the console has answered the question of a stored request, and no run has received the answer."""
+        if not record or not record.request or not any(write.task == NULL_TASK for write in record.writes):
+            return False
+        return ANSWERED in self._log.newest_labels()
+
+    def _restore(
+        self, loop: Loop, record: Record | None, saved: CheckpointTuple | None, serde: SerializerProtocol, *, is_secret: bool
+    ) -> None:
+        log, version = self._log, self._log.agent.head
+        wanted = loop.config["configurable"].get(RESUMED_ID)
+        if not record or not record.request or not saved or (self._takeover and self._takeover.is_outdated(version)):
+            raise self._overtaken()
+        try:
+            request = Request.load(serde, record)
+            if wanted not in (None, request.id):
+                raise self._overtaken()
+            request.restore(loop, is_secret=is_secret)
+        except CannotResume as error:
+            decline(log, version, error)
+            raise
+        self.is_resumed, self._origin, self.stored = True, record.id, record.request
+        if self.has_new_answer:
+            request = replace(request, turn=request.turn + 1, replay="").with_answers(None, saved.pending_writes or [])
+            self.stored = request.dump(serde)
+        self.request = request
+
+    def _overtaken(self) -> ConcurrentRun:
+        return ConcurrentRun(f"another writer has continued thread {self._log.place.thread!r}")
+
+    def is_on(self, log: CheckpointLog) -> bool:
+        """Report whether a log belongs to the run's thread, or to a subgraph in it."""
+        return (log.root or log) is self._log
+
+    def check(self, *, refresh: bool = False) -> None:
+        """Raise ConcurrentRun if the run must yield to another writer. ``refresh`` first loads the thread, if that is possible."""
+        if refresh and (self.is_resumed or self.is_takeover or self.is_in_doubt):
+            self._log.refresh()
+        if self.is_superseded or (self.is_resumed and self._log.newest not in self._expected):
+            self.give_way()
+
+    def give_way(self) -> None:
+        """Raise ConcurrentRun, and reject all further saves of the run."""
+        self.is_superseded = True
+        raise self._overtaken()
+
+    def advance(self, id: str) -> bool:  # noqa: A002
+        """Record that the run saves a checkpoint, and report whether no other writer has saved one since the run began."""
+        is_alone = self._log.newest in (*self._expected, id)
+        if is_alone:
+            self._expected = self._log.newest, id
+        return is_alone
+
+    def continues(self, id: str, task: str) -> bool:  # noqa: A002
+        """Report whether the writes of a task make an existing checkpoint part of this run's request."""
+        return id == self._origin and (task == NULL_TASK or not self._saves_command)
+
+    def has_asked(self, id: str) -> bool:  # noqa: A002
+        """Report whether a task of this run has asked a question at a checkpoint."""
+        return self._ended_tasks[0] == id and INTERRUPT in self._ended_tasks[1].values()
+
+    def is_waiting(self, record: Record, task: str, channels: Sequence[str], tasks: set[str] | None) -> bool:
+        """Record the writes of a task, and report whether each of the step's ``tasks`` has finished or waits for an answer."""
+        if task == NULL_TASK or not tasks:
+            return False
+        if self._ended_tasks[0] != record.id:
+            self._ended_tasks = record.id, {}
+        ended = self._ended_tasks[1]
+        ended[task] = next((channel for channel in channels if channel in (INTERRUPT, ERROR)), "")
+        if not self.has_asked(record.id) or ERROR in ended.values():
+            return False
+        return tasks <= {*ended, *(write.task for write in record.writes if write.index >= 0)}
+
     def begin(self) -> None:
-        """Register the run after it has read its first checkpoint."""
-        if self._has_begun or not (loop := self._loop):
+        """Register the run after ``prepare``."""
+        if self._has_begun or not self._loop:
             return
         self._has_begun = True
         log, agent = self._log, self._log.agent
@@ -92,8 +218,9 @@ class Run:
             if self._takeover and not self._takeover.has_begun:
                 self._resumed_at = log.newest
                 self._takeover.begin()
-            elif self.hold and log.newest and _starts_without_save(loop.input):
-                log.relabel(unless={STATUS: DONE})
+            elif self.hold and self._origin and not self._saves_command:  # a node may run before LangGraph saves anything
+                is_newest = self._origin == log.newest
+                log.relabel(at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None)
         finally:
             if self._has_ended:  # the run was cancelled while this thread was waiting for a node
                 self.finish()
@@ -176,9 +303,14 @@ class Run:
             return False
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
         labels = {STATUS: status}
-        if status == EXITED:
-            resumes = self._takeover.resumes + 1 if self._takeover else 0
+        takeover = self._takeover
+        if status in (EXITED, DRAINED):
+            resumes = takeover.resumes + (status == EXITED) if takeover and self._log.newest == self._resumed_at else 0
             labels = running_labels(self._prefix, self._topic, NO_LEASE, resumes)
+        if takeover:
+            takeover.is_drained = status == DRAINED
+            # Leave the claim's lease in the labels, so that the thread is due again unless another writer has continued it.
+            self.is_superseded = self.is_superseded or (status == FAILED and takeover.grant.own.hold.left <= 0)
         self._leave(labels, is_idle=False)
         if self.lock or self._unsaved:
             return True
@@ -189,7 +321,9 @@ class Run:
         is_interrupted = isinstance(error, (asyncio.CancelledError, KeyboardInterrupt))
         if isinstance(error, SystemExit) or (is_interrupted and self._takeover):  # a takeover has no caller that could abandon it
             return EXITED
-        return FAILED if isinstance(error, Exception) and type(error).__name__ != "GraphDrained" else CANCELLED
+        if type(error).__name__ == "GraphDrained":
+            return DRAINED
+        return FAILED if isinstance(error, Exception) else CANCELLED
 
     def _leave(self, labels: dict[str, str], *, is_idle: bool) -> None:
         """Stop counting as a run in progress. If no other run remains, ``labels`` replace the lease."""
@@ -200,7 +334,7 @@ class Run:
             was_idle, self.is_idle, self._has_ended = self.is_idle, is_idle, not is_idle
             if self._has_ended and self in status.runs:
                 status.runs.remove(self)
-            if self.hold and not was_idle and not status.active():
+            if self.hold and not was_idle and not (self.is_takeover and self.is_superseded) and not status.active():
                 self._was_running = bool(status.lease)
                 if status.lease:
                     self._unsaved = labels
@@ -226,6 +360,13 @@ class Run:
                 self.lock.release()
 
 
+def decline(thread: CheckpointLog, version: int, error: CannotResume) -> None:
+    """List a thread as waiting for a person, unless it has changed since ``version``."""
+    reason = error.detail.encode(errors="replace")[:MAX_REASON].decode(errors="ignore")
+    if thread.give_up(version, {CRASHED: "1", DECLINED: reason}):
+        logging.getLogger("hawserdb").error("thread %r is not resumed: %s", thread.place.thread, error)
+
+
 def run_of(manager: BaseRunManager) -> Run | None:
     """Return the run that follows these callbacks, if there is one."""
     return next((handler.run for handler in manager.handlers if isinstance(handler, (_End, _AsyncEnd))), None)
@@ -236,13 +377,6 @@ def end_runs_under(log: CheckpointLog, claim: Hold) -> None:
     for run in tuple(log.status.runs):
         if run.hold is claim and run.end(GeneratorExit()):
             run.finish()
-
-
-def _starts_without_save(given: object) -> bool:
-    """Report whether LangGraph may run a node before it saves anything for this input."""
-    if isinstance(given, Command):
-        return isinstance(given.resume, Mapping)
-    return given is None
 
 
 class _End(BaseCallbackHandler):

@@ -17,13 +17,17 @@ from .._wake import QUEUE
 
 if TYPE_CHECKING:
     from ._run import Run
+    from .record import Value
 
 LEASE = "hawser.lease"  # the lease of the process that runs the thread
 CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
+DECLINED = "hawser.declined"  # beside CRASHED: the reason for which the run's arguments cannot be restored
+UNSAVED = "unsaved"  # beside LEASE: the newest checkpoint belongs to another request than the run in progress
 RESUMES = "resumes"  # the number of takeovers since the newest checkpoint
 STATUS = "status"  # how the last run has ended
 DONE, WAITING, FAILED, CANCELLED = "done", "waiting", "failed", "cancelled"
 EXITED = "exited"  # the process is exiting, so the thread is due at once; this status is never stored
+DRAINED = "drained"  # like EXITED, but the run does not count as a crash
 NO_LEASE = "0" * 32  # the id of a lease that is never open
 
 
@@ -61,8 +65,8 @@ class ThreadStatus:
             for run in self.runs:
                 run.wake()
 
-    def labels(self, newest: str) -> dict[str, str]:
-        """Return the labels for the next version, in which ``newest`` is the newest checkpoint."""
+    def labels(self, newest: str, request: Value | None = None) -> dict[str, str]:
+        """Return the labels for the next version, whose newest checkpoint has the id ``newest`` and stores ``request``."""
         with self.lock:
             if self._stop and self._stop[0] == newest:
                 return self._stop[1]
@@ -70,7 +74,7 @@ class ThreadStatus:
                 return {}
             labels = run.labels(newest)
             self.lease = labels[LEASE]
-            return labels
+            return labels if any(each.stored == request for each in self.runs) else {**labels, UNSAVED: "true"}
 
     def on_saved(self, labels: dict[str, str]) -> None:
         """Record that the newest version has the labels from ``labels``."""
@@ -83,7 +87,13 @@ class ThreadStatus:
         """Record a save of another process. That process may have taken over each run that has lost its lease."""
         with self.lock:
             for run in self.runs:
-                run.is_superseded = run.is_superseded or run.is_in_doubt
+                run.is_superseded = run.is_superseded or run.is_in_doubt or run.is_takeover
+
+    def on_change(self, writer: Run | None) -> None:
+        """Record a change by a run of this process, or by ``update_state``. A takeover yields to every other writer."""
+        with self.lock:
+            for run in self.runs:
+                run.is_superseded = run.is_superseded or (run.is_takeover and run is not writer)
 
     @property
     def is_in_doubt(self) -> bool:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import logging
-from collections.abc import Generator
+from collections.abc import Collection, Generator
 from typing import TYPE_CHECKING, Any
 
 from langchain_core.runnables import RunnableConfig
@@ -16,11 +16,12 @@ from langchain_core.runnables import RunnableConfig
 from .._queue import Claimer, Grant, Topic, postpone
 from ..hold import LONG_POLL, now
 from ._monitor import has_queues
-from ._run import end_runs_under
-from ._status import CRASHED, FAILED, LEASE, RESUMES, STATUS
+from ._request import Request
+from ._run import decline, end_runs_under
+from ._status import CRASHED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
 from ._thread import CheckpointLog
 from .caller import check_release
-from .errors import ConcurrentRun
+from .errors import CannotResume, ConcurrentRun
 from .place import place_at
 from .record import CONTENT_TYPE
 
@@ -30,8 +31,6 @@ if TYPE_CHECKING:
 MAX_RESUMES = 3  # takeovers at one checkpoint after which a thread is no longer resumed
 MAX_TOPICS = 64  # per claim call
 RETRY = 5.0  # seconds after which a thread is offered again that this process could not resume
-# LangGraph adds these keys to a checkpoint's metadata. Most other keys come from the config of the run.
-OWN_KEYS = ("source", "step", "parents", "writes", "run_id", "counters_since_delta_snapshot")
 
 log = logging.getLogger("hawserdb")
 
@@ -55,6 +54,8 @@ class Takeover:
         """The number of earlier takeovers at the newest checkpoint."""
         self.has_begun = False
         """Whether a run has started under this takeover."""
+        self.is_drained = False
+        """Whether LangGraph has drained the run, which indicates that this process is about to exit."""
         self.config: RunnableConfig = {}
         self.channels: list[str] = []
         """The channels that the newest checkpoint has updated."""
@@ -75,19 +76,28 @@ class Takeover:
         record = thread.read(None)
         if own.head != version.number:
             return False
-        if record is None or self.resumes >= MAX_RESUMES:
-            self._give_up(thread, {CRASHED: str(self.resumes + 1)} if record else {STATUS: FAILED})
+        if record is None:
+            thread.give_up(version.number, {STATUS: FAILED})
             return False
-        stored: dict[str, Any] = saver._load(record.metadata)
-        given = {key: value for key, value in stored.items() if key not in OWN_KEYS}
-        self.config = {"configurable": {**given, "thread_id": thread.place.thread}}
+        if self.resumes >= MAX_RESUMES:
+            if thread.give_up(version.number, {CRASHED: str(self.resumes + 1)}):
+                log.error(
+                    "thread %r is no longer resumed: its process died %s times at one step", thread.place.thread, self.resumes + 1
+                )
+            return False
+        try:
+            if UNSAVED in version.labels:
+                raise CannotResume("the newest checkpoint does not contain the input of the crashed run")
+            self.config = Request.load(saver.serde, record).config_for(thread.place.thread)
+        except CannotResume as error:
+            decline(thread, version.number, error)
+            return False
         self.channels = saver._load(record.checkpoint).get("updated_channels") or []
         return True
 
-    def _give_up(self, thread: CheckpointLog, labels: dict[str, str]) -> None:
-        thread.status.stop(thread.newest, labels)
-        if thread.relabel(at=self.grant.version.number) and CRASHED in labels:
-            log.error("thread %r is no longer resumed: its process died %s times at one step", thread.place.thread, labels[CRASHED])
+    def is_outdated(self, head: int) -> bool:
+        """Report whether another writer has saved the thread between the claim and the start of the run."""
+        return not self.has_begun and head != self.grant.version.number
 
     def enter(self) -> RunnableConfig:
         """Assign the runs of the calling context to this takeover, and return the thread's config."""
@@ -118,10 +128,10 @@ class Takeover:
             self.grant.release()
 
 
-def takeovers(saver: HawserSaver, topic: str | None) -> Generator[Takeover, None, None]:
-    """Yield open takeovers until no thread is due. A topic of None selects all graphs."""
+def takeovers(saver: HawserSaver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
+    """Yield open takeovers of the ``wanted`` topics, by default of all, until no thread is due or a run is drained."""
     check_release()
-    queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and topic in (None, queue["topic"])]
+    queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and (not wanted or queue["topic"] in wanted)]
     # A thread counts as running until the lease of its dead process has expired.
     end = now() + (saver._ttl + 1 if any(queue["running"] for queue in queues) else 0)
     claimer, seen = Claimer(saver.hawser, saver._prefix, saver._ttl), set[tuple[str, int]]()
@@ -144,6 +154,8 @@ def takeovers(saver: HawserSaver, topic: str | None) -> Generator[Takeover, None
                         takeover.close()
                         if not takeover.has_begun:
                             seen.add(key)
+                    if takeover.is_drained:
+                        return
 
 
 def _queues(saver: HawserSaver) -> list[dict[str, Any]]:

@@ -9,7 +9,8 @@ import bisect
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from dataclasses import replace
+from typing import Any, NamedTuple, TypeVar
 
 from .._waits import Wait
 from ..agent import Agent, Unchanged, time_for
@@ -21,6 +22,7 @@ from .errors import ConcurrentRun
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
 
+T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
 EMPTIED = "emptied"  # the label of a version by which a rollback of a thread has emptied a subgraph
 RESTORED = "hawser.archive"  # the label of a version that was restored from an archive
@@ -191,9 +193,6 @@ class CheckpointLog:
 
     def _check_owner(self) -> None:
         """Raise the error that a write to this log's agent would get because of another owner."""
-        if self.status.is_in_doubt:
-            self.refresh()
-        self._check_superseded()
         fence = self.agent._fence().get("Hawser-Fence")
         claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
         owners = [holder for holder in claim["holders"] if not holder["ending"]]
@@ -204,16 +203,16 @@ class CheckpointLog:
 
     def _check_superseded(self) -> None:
         if self.status.is_superseded:
-            raise ConcurrentRun(f"this process lost its lease, and another process has continued thread {self.place.thread!r}")
+            raise ConcurrentRun(f"another writer has continued thread {self.place.thread!r}")
 
-    def relabel(self, *, at: int = 0, unless: Mapping[str, str] | None = None) -> bool:
+    def relabel(self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None) -> bool:
         """Save the newest checkpoint again with the current status, and report whether it was saved.
 
         Nothing is saved if another process saves first, if ``at`` is given and is not the newest version, or if the
-        newest version has the labels in ``unless``.
+        newest version has the labels in ``unless``. ``request`` replaces the checkpoint's request.
         """
         with self._lock:
-            if unless and unless.items() <= self._newest_labels().items():
+            if unless and unless.items() <= self.newest_labels().items():
                 return False
             if not self._is_known:
                 self.refresh()
@@ -221,13 +220,22 @@ class CheckpointLog:
             if not record or (at and at != self.agent.head) or self.status.is_superseded:
                 return False
             try:
-                self._save(record)
+                self._save(replace(record, request=request) if request else record)
             except BaseException as error:
                 self._is_known = False
                 if isinstance(error, Conflict):
                     return False
                 raise
             return True
+
+    def give_up(self, at: int, labels: dict[str, str]) -> bool:
+        """Replace the status with ``labels``, unless the thread has changed since version ``at``. Report whether it was saved."""
+        with self._lock:
+            self.status.stop(self.newest, labels)
+            try:
+                return self._as_owner(lambda: self.relabel(at=at))
+            finally:
+                self.status.proceed()
 
     def replace_lease(self, labels: dict[str, str]) -> None:
         """Replace this process's lease in the labels of the newest version, unless another run has started."""
@@ -236,21 +244,21 @@ class CheckpointLog:
             if not lease or self.status.active():
                 return
             self.refresh()
-            if self._newest_labels().get(LEASE) == lease:
+            if self.newest_labels().get(LEASE) == lease:
                 with self.status.lock:
                     if self.status.active():
                         return
                     self.status.stop(self.newest, labels)
                 self.relabel()
 
-    def _newest_labels(self) -> Mapping[str, str]:
+    def newest_labels(self) -> Mapping[str, str]:
+        """Return the labels of the newest version."""
         with contextlib.suppress(NotFound):
             if version := self.agent.show().version:
                 return version.labels
         return {}
 
     def _save(self, record: Record) -> None:
-        self._check_superseded()
         last = max(self.last, record.id)
         newest = max(self.newest, record.id) if record.checkpoint else self.newest
         state = pack(self.place, record, newest, last)
@@ -259,7 +267,7 @@ class CheckpointLog:
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
-        status = self.status.labels(newest)
+        status = self.status.labels(newest, current.request if current else None)
         offsets = channel_offsets(record, state)
         hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]
         self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints)
@@ -361,16 +369,16 @@ class CheckpointLog:
         with self._lock:
             self._as_owner(lambda: self._remove(is_gone))
 
-    def _as_owner(self, work: Callable[[], None]) -> None:
+    def _as_owner(self, work: Callable[[], T]) -> T:
         """Call ``work``, and retry it under a claim if the agent is fenced. The claim fails if another process owns the agent."""
         try:
-            work()
+            return work()
         except Fenced:
             plain = self.agent
             with plain.claim(timeout=0) as own:
                 self.write_as(own)
                 try:
-                    work()
+                    return work()
                 finally:
                     self.write_as(plain)
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Determines why LangGraph reads a checkpoint.
+"""Determines why LangGraph reads a checkpoint, and gives access to the loop of a starting run.
 
 LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call stack for
 LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint, and no
@@ -14,11 +14,16 @@ import contextvars
 import functools
 import inspect
 import linecache
-from collections.abc import Callable, Container
+import weakref
+from collections.abc import Callable, Container, Mapping, Sequence
 from types import FrameType
 from typing import Any, TypeVar
 
 from langchain_core.callbacks.manager import BaseRunManager
+from langgraph.checkpoint.base import Checkpoint
+from langgraph.checkpoint.serde.types import INTERRUPT
+from langgraph.constants import TAG_HIDDEN
+from langgraph.errors import GraphInterrupt
 
 from .._release import Release
 from ..aio import _call
@@ -29,9 +34,15 @@ RELEASE = Release("LangGraph", "langgraph", "1.3.5")
 PARTS = {
     "langgraph.pregel._loop.SyncPregelLoop.__enter__": "self",
     "langgraph.pregel._loop.AsyncPregelLoop.__aenter__": "self",
+    "langgraph.pregel._loop.PregelLoop.tick": "self",
+    "langgraph.pregel._loop.PregelLoop.after_tick": "self",
     "langgraph.pregel.main.Pregel.stream": "self",
     "langgraph.pregel.main.Pregel.astream": "self",
 }
+# LangGraph's keys in ``configurable``.
+DURABILITY, RUNTIME = "__pregel_durability", "__pregel_runtime"
+RESUMING, RESUME_MAP = "__pregel_resuming", "__pregel_resume_map"
+NULL_TASK = "00000000-0000-0000-0000-000000000000"  # the task of the writes of a Command
 
 _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar("hawserdb callers", default=())
 
@@ -54,7 +65,7 @@ def _find(module: str, *functions: str) -> FrameType | None:
 
 
 class Loop:
-    """The parts of LangGraph's loop that the saver reads. ``frame`` belongs to the generator of ``stream`` or ``astream``."""
+    """The parts of LangGraph's loop that the saver uses. ``frame`` belongs to the generator of ``stream`` or ``astream``."""
 
     def __init__(self, loop: Any, frame: FrameType | None) -> None:
         self._loop, self._frame = loop, frame
@@ -66,6 +77,75 @@ class Loop:
         """The name of the graph."""
         self.triggers: Container[str] = getattr(loop, "trigger_to_nodes", ())
         """The channels whose updates start nodes."""
+        self.nodes: Container[str] = loop.nodes
+        self.config: Any = loop.config
+        self.ref: Callable[[], Any] = weakref.ref(loop)
+        self._overrides = [side for side in ("before", "after") if names.get("interrupt_" + side)]
+        self._graph_config: Mapping[str, Any] = getattr(names.get("self"), "config", None) or {}
+
+    @property
+    def tags(self) -> list[str]:
+        """The run's tags, without those that the graph adds to every run."""
+        return [tag for tag in self.config.get("tags", ()) if tag not in self._graph_config.get("tags", ())]
+
+    @property
+    def context(self) -> object:
+        """The run's context, or None."""
+        return getattr(self.config["configurable"].get(RUNTIME), "context", None)
+
+    @context.setter
+    def context(self, context: object) -> None:
+        self.configure(RUNTIME, self.config["configurable"][RUNTIME].override(context=context))
+
+    @property
+    def parents(self) -> Mapping[str, str]:
+        """The checkpoints of the graphs that enclose a subgraph, by namespace."""
+        return dict(self.config["configurable"].get("checkpoint_map", {}))
+
+    @property
+    def is_resuming(self) -> bool:
+        """Whether the graph ignores its input, and continues from its checkpoint."""
+        return bool(self.config["configurable"].get(RESUMING, self.input is None))
+
+    def configure(self, key: str, value: object, section: str = "configurable") -> None:
+        """Set a value in the config that the graph's nodes and saves receive."""
+        self.config[section][key] = self._loop.checkpoint_config[section][key] = value
+
+    def take_input(self) -> None:
+        """Make a subgraph apply its input, although its parent resumes."""
+        self.config["configurable"].pop(RESUMING, None)
+
+    def breakpoints(self, side: str) -> list[str]:
+        """Return the nodes "before" or "after" which the graph stops, or ["*"] for all nodes."""
+        names = getattr(self._loop, "interrupt_" + side)
+        return ["*"] if names == "*" else [name for name in self._loop.nodes if name in names] if names else []
+
+    def overrides_breakpoints(self, side: str) -> bool:
+        """Report whether the call has replaced the compiled breakpoints of a side."""
+        return side in self._overrides
+
+    def set_breakpoints(self, side: str, names: Sequence[str]) -> None:
+        """Replace the breakpoints of a side."""
+        setattr(self._loop, "interrupt_" + side, "*" if "*" in names else names)
+
+    def continue_unapproved(self, checkpoint: Checkpoint, *, last_step: int | None, stops: bool) -> None:
+        """Make the graph check its breakpoints at its first checkpoint, as a graph does that has just saved that checkpoint.
+
+        ``last_step`` replaces the step at which the graph reaches its recursion limit. ``stops`` means that the checkpoint
+        follows a node in ``interrupt_after``.
+        """
+        loop, seen = self._loop, dict(checkpoint["versions_seen"].get(INTERRUPT, {}))
+
+        def tick() -> Any:
+            del loop.tick
+            loop.checkpoint["versions_seen"][INTERRUPT] = seen  # LangGraph has approved the breakpoints by raising these versions
+            loop.stop = loop.stop if last_step is None else last_step
+            if stops:
+                loop.status = "interrupt_after"
+                raise GraphInterrupt
+            return loop.tick()
+
+        loop.tick = tick
 
     @property
     def is_done(self) -> bool:
@@ -85,6 +165,35 @@ class Loop:
         except IndexError:
             first = 0
         return line, getattr(self._loop, "step", 0), first
+
+
+class Progress:
+    """Observes the steps of a graph. The graph's config contains this object, so it refers to the loop weakly."""
+
+    def __init__(self, loop: Loop) -> None:
+        self.ref = loop.ref
+        self.stops_after: int | None = None
+        """The step after which the graph stops at a breakpoint. It is set before LangGraph saves that step's checkpoint."""
+        if loop.breakpoints("after"):
+            self.ref().after_tick = self._after_tick
+
+    def _after_tick(self) -> None:
+        loop = self.ref()
+        names = loop.interrupt_after
+        for task in loop.tasks.values():
+            if TAG_HIDDEN not in (task.config or {}).get("tags", ()) if names == "*" else task.name in names:
+                self.stops_after = loop.step
+        type(loop).after_tick(loop)
+
+    @property
+    def last_step(self) -> int:
+        """The step after which the graph exceeds its recursion limit."""
+        return getattr(self.ref(), "stop", 0)
+
+    def tasks(self, id: str) -> set[str] | None:  # noqa: A002
+        """Return the ids of the tasks that follow a checkpoint, or None if the graph is at another checkpoint."""
+        loop = self.ref()
+        return set(getattr(loop, "tasks", ())) if loop and loop.checkpoint["id"] == id else None
 
 
 def starting_run() -> Loop | None:

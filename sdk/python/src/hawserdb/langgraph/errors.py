@@ -15,6 +15,13 @@ class ConcurrentRun(HawserError):
     advice = "Run the graph again to continue from the other run's latest checkpoint"
 
 
+class CannotResume(HawserError):
+    """The arguments of an interrupted run cannot be restored. No node has run, and the thread is listed as waiting for a person."""
+
+    code = "refused"
+    advice = "Continue the thread with graph.invoke(None, config), and pass a new config and the original arguments"
+
+
 class CheckpointGone(VersionGone):
     """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
 

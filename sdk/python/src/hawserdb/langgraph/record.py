@@ -69,6 +69,8 @@ class Record:
     histories: Mapping[str, History] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=dict)
     """The version's labels, in addition to the id."""
+    request: Value | None = None
+    """The arguments of the last run that has saved or continued a root checkpoint. Release 0.3.0 drops them when it saves."""
 
     def add(self, writes: Iterable[Write]) -> Record:
         """Return the record with more writes. Existing writes of a task are kept, but its errors and interrupts are replaced."""
@@ -108,6 +110,7 @@ def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
             add_write(write, "past", name)
     for write in record.writes:
         add_write(write, "write")
+    add(record.request, "request")
     head = {
         "format": 1, "thread": place.thread, "ns": place.ns, "id": record.id, "parent": record.parent,
         "labels": record.labels, "newest": newest, "last": last, "parts": parts,
@@ -175,7 +178,7 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
             singles[what] = value
     record = Record(
         head["id"], head["parent"], singles.get("checkpoint"), singles.get("metadata"),
-        channels, tuple(writes), histories, head["labels"],
+        channels, tuple(writes), histories, head["labels"], singles.get("request"),
     )  # fmt: skip
     return Unpacked(Place(head["thread"], head["ns"]), record, head["newest"], head["last"], len(state))
 

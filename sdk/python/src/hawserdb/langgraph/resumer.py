@@ -21,9 +21,11 @@ from .._scrub import scrub
 from ..aio import _wait
 from ..calls import in_thread
 from ..errors import HawserError, Invalid
-from ._run import topic_of
+from ..hold import now
+from ._run import topics_of
 from ._takeover import RETRY, Takeover
 from .caller import check_release
+from .errors import CannotResume, ConcurrentRun
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -63,6 +65,7 @@ class Resumer:
         self._changed = threading.Condition()
         self._running: set[Grant] = set()
         self._is_stopped = False
+        self._paused_until = 0.0  # after a drain, this process leaves the due threads to other processes until this time
         # Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
         self._alone = threading.Lock()
         self._claiming = in_thread(self._claim_all)
@@ -113,10 +116,11 @@ class Resumer:
         concurrent.futures.wait([in_thread(grant.release) for grant in running])  # in parallel, because each may time out
 
     def _claim_all(self) -> None:
-        topics = [Topic(topic_of(self._graph.name))]
+        topics = [Topic(topic) for topic in topics_of(self._graph.name)]
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._is_stopped or len(self._running) < self._concurrency)
+                self._changed.wait_for(lambda: self._is_stopped, self._paused_until - now())
                 if self._is_stopped or (self._loop and self._loop.is_closed()):
                     return
                 free = self._concurrency - len(self._running)
@@ -134,18 +138,23 @@ class Resumer:
         takeover = Takeover(self._saver, grant)
         try:
             with self._alone if takeover.resumes else contextlib.nullcontext():
-                if not self._is_stopped and not (self._loop and self._loop.is_closed()) and takeover.open():
+                is_stopping = self._is_stopped or now() < self._paused_until or (self._loop and self._loop.is_closed())
+                if not is_stopping and takeover.open():
                     self._resume(takeover)
                     if not takeover.has_begun:
                         postpone(grant.own, RETRY)
+        except CannotResume:
+            pass  # the run has logged the reason, and has listed the thread
         except BaseException as error:  # not even sys.exit() in a node may stop the other threads
-            if not grant.own.hold._reason:
+            if takeover.is_drained or (isinstance(error, ConcurrentRun) and takeover.has_begun):
+                log.info("stopped resuming %r: %s", grant.own.name, error)
+            elif not grant.own.hold._reason:
                 reason = scrub(f"{type(error).__name__}: {error}")
-                if getattr(self._graph, "context_schema", None) and not isinstance(error, HawserError):
-                    reason += " (the crashed run's context is not stored; if the graph needs one, pass it in a run= function)"
                 log.warning("resuming %r has failed: %s", grant.own.name, reason, exc_info=not isinstance(error, HawserError))
                 postpone(grant.own, RETRY)
         finally:
+            if takeover.is_drained:
+                self._paused_until = now() + RETRY
             takeover.close()
             with self._changed:
                 self._running.discard(grant)

@@ -40,19 +40,22 @@ from ..agent import Agent, Owned, time_for
 from ..aio import _call, _wait
 from ..calls import in_thread
 from ..client import Hawser, client_of
-from ..errors import Invalid, NotFound
+from ..errors import Busy, Invalid, NotFound
 from ..hold import TTL, Hold, checked_ttl
 from ..several import load_all
 from ._connection import Connection, Ready, connect
 from ._interrupts import ANSWERED, ASKS, with_question
 from ._monitor import RunMonitor, monitor_of
 from ._ownership import Ownership
-from ._run import Run, run_of, topic_of
+from ._request import Request
+from ._run import Run, decline, run_of, topics_of
+from ._scope import BREAKPOINT, REQUEST, Scope, scope_of
 from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
 from .caller import Loop, is_walking, read, starting_run
+from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun
 from .labels import Filter, label_of, labels_of
@@ -77,6 +80,7 @@ SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier rele
 # the thread had no checkpoint.
 FOLLOWS = "__hawser_follows"
 CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: the child's record
+RESUMED = "resumed"  # the label of a checkpoint that a resumed run has saved
 REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
 
 
@@ -91,6 +95,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     from the newest checkpoint.
 
     If the process dies or stalls for ``ttl`` seconds during a run, :meth:`resume` in any process takes over the thread.
+    Checkpoints store the run's arguments for that purpose. They store its ``context`` only with ``store_context``, because
+    a context often holds secrets and connections.
 
     With ``stream``, the text of the graph's chat models goes to the thread's output stream while the models write it.
     """
@@ -104,6 +110,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         serde: SerializerProtocol | None = None,
         ttl: float = TTL,
         stream: bool = False,
+        store_context: bool = False,
     ) -> None:
         super().__init__(serde=serde)
         if writers not in ("any", "one"):
@@ -114,6 +121,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self._prefix = prefix
         self._writers = writers
         self._stream = stream
+        self._store_context = store_context
         self._ttl = checked_ttl(ttl)
         self._monitor: RunMonitor | None = None
         self._logs = LRUCache(lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place("")))
@@ -169,16 +177,34 @@ class HawserSaver(BaseCheckpointSaver[str]):
         record = log.read(id)
         if record is None and loop and id and log.newest:
             raise _gone(place, id)
+        saved = self._tuple(place, record, follows=not id) if record else None
+        if run and not run.stored:
+            run.prepare(record, saved, self.serde, store_context=self._store_context, is_secret=self._is_secret)
+        scope = _enter(loop, log, run)
         if run:
             run.begin()
-        if record is None:
-            child = config["configurable"].get(CHILD)
-            return self._placeholder_parent(place, child) if child else None
+        if loop and scope and place.ns:
+            scope.run.check(refresh=True)  # the checkpoint may belong to a process that has taken over
+        if loop and scope and scope.run.is_resumed and record and saved:
+            if place.ns and (end := scope.run.request.replay) and not scope.has_saved(record):
+                return self._memory_before(loop, config, end)
+            return scope.resume(loop, record, saved)
+        if record is None and (child := config["configurable"].get(CHILD)):
+            return self._placeholder_parent(place, child)
+        return saved
+
+    def _memory_before(self, loop: Loop, config: RunnableConfig, end: str) -> CheckpointTuple | None:
+        """Start a subgraph from its last checkpoint before ``end``, as LangGraph does in a run from an old checkpoint."""
+        loop.take_input()
+        loop.configure(FOLLOWS, False)
+        return next(self.list(config, before=place_of(config).config(end), limit=1), None)
+
+    def _tuple(self, place: Place, record: Record, *, follows: bool) -> CheckpointTuple:
         about = self._tuple_fields(place, record)
         if record.histories and record.parent and is_walking():
             about["parent_config"]["configurable"][CHILD] = record
         if self._writers == "one":
-            about["config"]["configurable"][FOLLOWS] = not id
+            about["config"]["configurable"][FOLLOWS] = follows
         return CheckpointTuple(checkpoint=self._checkpoint(record), **about)
 
     def _run_of(self, loop: Loop | None, place: Place) -> Run | None:
@@ -268,14 +294,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         rest = {key: value for key, value in checkpoint.items() if key != "channel_values"}
         about = get_checkpoint_metadata(config, metadata)
         labels = labels_of(about, is_secret=self._is_secret)
+        scope = None if is_moved or metadata.get("source") == "update" else _scope(config, self._log(place))
+        run = scope.run if scope else None
+        if scope and scope.place == place:
+            labels |= scope.labels(metadata)
+        if run and run.is_resumed:
+            labels[RESUMED] = "true"
         # Channel names and versions need no encryption, because the state's header contains them in plaintext.
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
         def apply(log: CheckpointLog, record: Record | None) -> Record:
-            if self._writers == "one" and follows and log.newest not in (parent, checkpoint["id"]):
-                raise ConcurrentRun(
-                    f"thread {place.thread!r} has advanced from checkpoint {parent or 'none'} to {log.newest or 'none'}"
-                )
+            if not is_moved:
+                self._admit(log, run, parent, checkpoint["id"], follows=follows)
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
             if is_new and parent and not before and log.newest and not _is_self_contained(checkpoint, metadata, new_versions):
@@ -292,8 +322,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     elif name not in fresh:
                         fresh[name] = dump(self.serde, value, old[1] if old else None)
                     channels[name] = version, fresh[name]
-            if (run := log.status.active()) and checkpoint["id"] >= log.newest and not run.has_work(checkpoint):
+            if place.ns and not run and before and REQUEST in before.labels:  # a correction does not approve a breakpoint
+                labels.update({key: before.labels[key] for key in (REQUEST, BREAKPOINT) if key in before.labels})
+            log.status.on_change(run)
+            active = log.status.active() if checkpoint["id"] >= log.newest else None
+            if active and not active.has_work(checkpoint):
                 log.status.stop(checkpoint["id"], {STATUS: DONE})
+            elif active and BREAKPOINT in labels:
+                log.status.stop(checkpoint["id"], {STATUS: WAITING})
             elif metadata.get("source") == "loop":
                 log.status.advance(parent, checkpoint["id"])
             return Record(
@@ -305,9 +341,26 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 record.writes if record else (),
                 _histories(before, channels, metadata),
                 {**labels, **{key: record.labels[key] for key in (ASKS,) if record and key in record.labels}},
+                run.stored if run and not place.ns else None,
             )
 
         return Change(checkpoint["id"], apply)
+
+    def _admit(self, log: CheckpointLog, run: Run | None, parent: str, id: str, *, follows: bool) -> None:  # noqa: A002
+        """Raise ConcurrentRun if a checkpoint would erase the work of a writer that has priority, or would itself be lost."""
+        has_advanced = follows and log.newest not in (parent, id)
+        if run:
+            run.check(refresh=bool(log.root))
+            if not log.root:
+                has_advanced = not run.advance(id)
+            if has_advanced and run.is_resumed:
+                run.give_way()
+        # The thread continues from the greatest id, and a resumed run may have saved a greater one before it could yield.
+        is_hidden = id < log.newest != parent and (newest := log.find(log.newest)) and RESUMED in newest.labels
+        if is_hidden or (has_advanced and self._writers == "one"):
+            raise ConcurrentRun(
+                f"thread {log.place.thread!r} has advanced from checkpoint {parent or 'none'} to {log.newest or 'none'}"
+            )
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
         """Save a task's writes for the checkpoint in the config."""
@@ -320,8 +373,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
         id = config["configurable"]["checkpoint_id"]  # noqa: A001
         place = place_of(config)
         dumped: list[Write] = []  # a retry after a conflict reuses these
+        log = self._log(place)
+        scope = _scope(config, log)
+        run = scope.run if scope else None
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
+            if run:
+                run.check(refresh=bool(place.ns))
             if record is None and id <= log.deleted:
                 return None  # saving would recreate a deleted thread
             before = record or _early_record(id, log.find(log.newest))
@@ -331,12 +389,17 @@ class HawserSaver(BaseCheckpointSaver[str]):
             ]
             after = before.add(dumped)
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
-                after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
-                if id >= log.newest and log.status.active() and any(channel == INTERRUPT for channel, _ in writes):
-                    log.status.stop(id, {STATUS: WAITING})
+                if not (run and run.has_asked(id)) or INTERRUPT in dict(writes):  # a sibling's answer closes no new question
+                    after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
+                log.status.on_change(run)
+                if run and run.continues(id, task_id):
+                    after = replace(after, request=run.stored)
+                if scope and id >= log.newest and log.status.active():  # noqa: SIM102
+                    if scope.run.is_waiting(after, task_id, [channel for channel, _ in writes], scope.progress.tasks(id)):
+                        log.status.stop(id, {STATUS: WAITING})
             return record if after == before else after
 
-        log, change = self._log(place), Change(id, apply, may_be_early=True)
+        change = Change(id, apply, may_be_early=True)
         log.enqueue(change)
         return log, change
 
@@ -356,6 +419,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
         wanted = Filter(filter)
+        if config and end and (loop := starting_run()):  # a subgraph starts in a run from an old checkpoint
+            _enter(loop, self._log(place_of(config)), None)
         where = (config or {}).get("configurable", {})
         given = Place(thread_of(where.get("thread_id")), where.get("checkpoint_ns") or "")
         places = self._places(self._names(config))
@@ -474,15 +539,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
             graph: Yield only the threads of graphs with this graph's name. By default all threads are yielded.
 
         Yields:
-            The config of a thread, with the strings and numbers from the config of the crashed run.
+            The config of the crashed run. A run with this config also gets that run's breakpoints and answers, and never
+            passes a breakpoint. It raises :class:`CannotResume` if it lacks a value or a context that is not stored.
         """
-        with contextlib.closing(takeovers(self, _topic(graph))) as found:
+        with contextlib.closing(takeovers(self, _topics(graph))) as found:
             for takeover in found:
                 yield takeover.enter()
 
     async def aunfinished(self, graph: Any = None) -> AsyncIterator[RunnableConfig]:
         """Async version of :meth:`unfinished`."""
-        found = takeovers(self, _topic(graph))
+        found = takeovers(self, _topics(graph))
         try:
             while takeover := await _wait(lambda: next(found, None), lambda: None):
                 yield takeover.enter()
@@ -495,12 +561,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Resume a graph's threads in the background whenever their process dies. Exactly one process resumes each thread.
 
         A thread that waits at an interrupt, has finished, has failed or was abandoned by its caller is not resumed.
-        After three takeovers without a new checkpoint, a thread is left to a person.
+        After three takeovers without a new checkpoint, a thread is left to a person. So is a thread whose arguments
+        cannot be restored. A resumed run stops as soon as another writer changes its thread.
 
         Args:
             graph: A graph that was compiled with this saver. Graphs that share a prefix need different names.
-            run: A function that resumes the thread of a config, for example with a ``context``. The default calls
-                ``graph.invoke(None, config, durability="sync")``.
+            run: A function that resumes the thread of a config, and can add the ``context`` and the values that are not
+                stored. The default calls ``graph.invoke(None, config)``.
             concurrency: The max number of threads that are resumed at once.
 
         Returns:
@@ -509,19 +576,20 @@ class HawserSaver(BaseCheckpointSaver[str]):
         Raises:
             Invalid: The graph has another checkpointer, or ``concurrency`` is below 1.
         """
-        return Resumer(self, graph, run or (lambda config: graph.invoke(None, config, durability="sync")), concurrency, None)
+        return Resumer(self, graph, run or (lambda config: graph.invoke(None, config)), concurrency, None)
 
     def aresume(
         self, graph: Any, *, run: Callable[[RunnableConfig], object] | None = None, concurrency: int = CONCURRENCY
     ) -> Resumer:
         """Async version of :meth:`resume`, which calls ``graph.ainvoke`` or ``run`` in the caller's event loop."""
-        run = run or (lambda config: graph.ainvoke(None, config, durability="sync"))
+        run = run or (lambda config: graph.ainvoke(None, config))
         return Resumer(self, graph, run, concurrency, asyncio.get_running_loop())
 
     def answered(self) -> Iterator[RunnableConfig]:
         """Yield the threads whose questions were answered in the console: first the existing ones, then each new one.
 
-        The graph finds the answer in the thread. Resume the threads in a single process::
+        The graph finds the answer in the thread. The config is that of the run that has asked, as in :meth:`unfinished`.
+        Resume the threads in a single process::
 
             for config in saver.answered():
                 graph.invoke(None, config)
@@ -531,10 +599,19 @@ class HawserSaver(BaseCheckpointSaver[str]):
             saved = (event.name for event in events if event.instance != self.hawser.instance)
             for name in itertools.chain(names, saved):
                 with contextlib.suppress(NotFound):
-                    agent = self.hawser.agent(name)
-                    version = agent.show().version
-                    if version and ANSWERED in version.labels and (place := place_at(self._prefix, name)) and not place.ns:
-                        yield {"configurable": {"thread_id": place.resolve(agent._load(unpack).place).thread}}
+                    version = self.hawser.agent(name).show().version
+                    if not version or ANSWERED not in version.labels or not (place := place_at(self._prefix, name)) or place.ns:
+                        continue
+                    log = CheckpointLog(self.hawser.agent(name), place)
+                    if not (record := log.read(None)):
+                        continue
+                    try:
+                        request = Request.load(self.serde, record)
+                    except CannotResume as error:
+                        with contextlib.suppress(Busy):  # the thread's owner continues it
+                            decline(log, version.number, error)
+                    else:
+                        yield request.config_for(log.place.thread)
 
     def delete_thread(self, thread_id: str) -> None:
         """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
@@ -658,13 +735,30 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return f"{number + 1:0{DIGITS}}.{secrets.token_hex(4)}"
 
 
-def _topic(graph: Any) -> str | None:
-    """Return the queue topic of a graph's threads, or None for the threads of all graphs."""
+def _scope(config: RunnableConfig, log: CheckpointLog) -> Scope | None:
+    """Return the scope in a config, unless a node has passed its config on to another thread or saver."""
+    scope = scope_of(config)
+    return scope if scope and scope.run.is_on(log) else None
+
+
+def _enter(loop: Loop | None, log: CheckpointLog, run: Run | None) -> Scope | None:
+    """Create the scope of a graph at its first read. ``run`` is None for a subgraph, which belongs to the run of its parent."""
+    if not loop:
+        return None
+    outer = _scope(loop.config, log)
+    if outer and outer.progress.ref() is loop.ref():
+        return None
+    run = run or (outer.run if outer else None)
+    return Scope(run, log.place, loop) if run else None
+
+
+def _topics(graph: Any) -> tuple[str, ...] | None:
+    """Return the queue topics of a graph's threads, or None for the threads of all graphs."""
     if graph is None:
         return None
     if not hasattr(graph, "name"):
         raise TypeError(f"graph must be a compiled graph, not {type(graph).__name__}")
-    return topic_of(graph.name)
+    return topics_of(graph.name)
 
 
 async def _await_saved(log: CheckpointLog, change: Change) -> None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from model.graphs.grammar import OPTIONAL, generate
 from model.graphs.source import sources
+from model.served.toolchain import typescript_package
 
 if TYPE_CHECKING:
     from model.plans import Plan
@@ -19,7 +20,8 @@ __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]
 
 
 def prepare() -> None:
-    """Import LangGraph and LangChain once. Plans and their servers are forked, so they inherit the modules."""
+    """Build the reader of the manual's page, and import LangGraph and LangChain once. Plans and their servers are forked."""
+    typescript_package()
     for name in ("model.graphs.player", "langchain.agents", "langchain.agents.middleware", "langgraph.cache.memory"):
         importlib.import_module(name)
 

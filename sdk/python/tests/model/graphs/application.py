@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import importlib.util
+import json
 import pathlib
 import threading
 from collections.abc import Coroutine
@@ -18,6 +20,7 @@ from langchain_core.messages import AIMessage, HumanMessage, RemoveMessage
 from langgraph.runtime import RunControl
 from langgraph.types import Command
 
+from hawserdb.langgraph import HawserSaver
 from model import clients
 from model.graphs import kit
 from model.graphs.grammar import Part
@@ -66,11 +69,17 @@ def wait(coroutine: Coroutine[Any, Any, Any]) -> Any:
 class Application:
     """One version of the program, compiled with a saver."""
 
-    def __init__(self, path: pathlib.Path, saver: Any, *, is_async: bool) -> None:
+    def __init__(self, path: pathlib.Path, saver: Any, *, is_async: bool, rebuilds_context: bool = False) -> None:
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self.graph, self._is_async = module.build(saver), is_async
+        self._saver, self._rebuilds_context = saver, rebuilds_context
         self.control = RunControl()
+
+    def options(self, config: Any) -> dict[str, Any]:
+        """Return the arguments that the program adds when it resumes a run."""
+        user = self._rebuilds_context and config["configurable"].get("user")
+        return {"context": {"user": user} if user else None, "control": self.control}
 
     def view(self, request: Part) -> View:
         """Return the state of a request's thread."""
@@ -101,6 +110,9 @@ class Application:
         if request["kind"] == "edit":
             self.graph.update_state(config, {"messages": self._edit(request)})
             return
+        if "console" in request and isinstance(self._saver, HawserSaver):
+            self._answer(request)
+            return
         if request["kind"] == "regenerate":
             config = self.origins(request)[request["origin"]]
         config["configurable"] |= request.get("configurable", {})
@@ -109,6 +121,20 @@ class Application:
         options |= {f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)}
         shows_updates = any(fault["at"] == "breakpoint" for fault in request.get("faults", []))
         (self._stream if shows_updates else self.invoke)(self._input(request), config, control=self.control, **options)
+
+    def _answer(self, request: Part) -> None:
+        """Answer a question as the console does, and resume the thread without the arguments of the request."""
+        agent = self._saver.agent(request["thread"])
+        body = {"version": agent.show().head, "answer": self._input(request).resume}
+        self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
+        with contextlib.closing(self._saver.answered()) as configs:
+            config = next(each for each in configs if each["configurable"]["thread_id"] == request["thread"])
+        self.invoke(None, config, **self.options(config))
+
+    def has_old_answer(self, request: Part) -> bool:
+        """Report whether the newest checkpoint keeps an answer without an id. LangGraph gives it to any further question."""
+        writes = self._saver.get_tuple(config_of(request)).pending_writes
+        return any(channel == "__resume__" and not task.strip("0-") for task, channel, _ in writes)
 
     def invoke(self, *arguments: Any, **options: Any) -> None:
         if self._is_async:

@@ -8,6 +8,8 @@
 
 An event is a request for a thread, or a ``deploy``. The ``at`` of a fault selects a call of the request's run, during which the
 fault happens. Each further fault happens at the same call or a later one, so it hits the takeover.
+
+A ``continue`` with ``console`` answers a single question through the node, and resumes the thread with ``saver.answered``.
 """
 
 from __future__ import annotations
@@ -22,14 +24,16 @@ from model.plans import Plan
 Part = dict[str, Any]
 
 OPTIONAL = (
-    *("async", "stream", "writers", "takeover", "before", "after", "retry", "cache", "tool"),
+    *("async", "stream", "writers", "takeover", "store_context", "before", "after", "retry", "cache", "tool", "send", "memory"),
     *("thread", "context", "configurable", "metadata", "recursion_limit", "durability", "outage", "by_id", "faults", "elsewhere"),
+    "console",
 )
 
 # A plan enables a few features, which it draws with these weights.
 FEATURES = {
     "parallel": 3, "subgraph": 3, "loop": 1, "agent": 2, "ask": 3, "retry": 2, "outage": 2, "deploy": 1,
     "compiled-breakpoint": 2, "request-breakpoint": 2, "regenerate": 2, "edit": 1, "durability": 1, "unusual-id": 1,
+    "console": 2, "send": 1,
 }  # fmt: skip
 STREAM_FEATURES = {
     "cache": 6,
@@ -78,6 +82,11 @@ class _Generator:
             rng.choices(list(weights), list(weights.values()), k=rng.randint(2, 5) if self._has_faults else rng.randint(1, 4))
         )
 
+        if "console" in self._features:
+            self._features.add("ask")
+        if "send" in self._features:
+            self._features.add("parallel")
+
     def _uses(self, feature: str, chance: float = 1) -> bool:
         return feature in self._features and self._rng.random() < chance
 
@@ -91,6 +100,7 @@ class _Generator:
             plan["graph"] = [self._agent()]
         options = {"async": rng.random() < 0.4, "stream": self._streams, "writers": self._uses("one-writer") and "one"}
         options["takeover"] = self._has_faults and rng.choice([None, None, "function", "loop"])
+        options["store_context"] = self._uses("config", 0.5)
         plan |= {key: value for key, value in options.items() if value}
         if self._uses("compiled-breakpoint"):
             plan |= self._breakpoint(plan)
@@ -109,7 +119,7 @@ class _Generator:
             if depth < 2 and not is_parallel and self._uses("parallel", 0.5):
                 # If a node fails, the fate of its siblings depends on timing. So each branch retries by itself.
                 branches = [self._node(depth + 1, is_retried=False, is_parallel=True) for _ in range(self._rng.randint(2, 3))]
-                blocks.append(self._part("parallel", body=branches))
+                blocks.append(self._part("parallel", body=branches, **({"send": True} if self._uses("send", 0.7) else {})))
             elif not depth and self._uses("loop", 0.4):
                 blocks.append(self._part("loop", body=self._blocks(self._rng.randint(1, 2), depth + 1)))
             else:
@@ -125,7 +135,8 @@ class _Generator:
         policy = {"retry": True} if self._uses("retry", 0.5) else {}
         inside = {"is_retried": is_retried or bool(policy), "is_parallel": is_parallel}
         if depth < 2 and self._uses("subgraph", 0.25):
-            return self._part("subgraph", body=self._blocks(2, depth + 1, **inside), **policy)
+            memory = {"memory": True} if not depth and not policy and rng.random() < 0.3 else {}
+            return self._part("subgraph", body=self._blocks(2, depth + 1, **inside), **policy, **memory)
         actions = [self._part("say")] if rng.random() < 0.8 else []
         kinds = {"ask": "ask", "redact": "redact", "whisper": "whisper"}
         kinds["rewrite"] = rng.choice(["write", "draft", "replace", "write" if is_parallel else "remove"])
@@ -157,7 +168,8 @@ class _Generator:
                 yield self._deploy(plan)
             if self._uses("edit", 0.2):
                 yield {"kind": "edit", "change": "replace"}
-            yield self._request(plan, "continue", **({"by_id": True} if self._uses("ask", 0.2) else {}))
+            way = "console" if self._uses("console", 0.7) else "by_id" if self._uses("ask", 0.2) else ""
+            yield self._request(plan, "continue", **({way: True} if way else {}))
         if self._uses("edit", 0.6):
             yield {"kind": "edit", "change": rng.choice(["replace", "remove", "correct"])}
         if self._uses("regenerate", 0.7):

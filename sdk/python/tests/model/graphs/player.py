@@ -34,6 +34,7 @@ OVERLAP_NUMBER = 100  # is added to an event's number for the request that overl
 # These waits, in seconds, only make an order of events likely. Every order is correct.
 PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
 MESSAGE_ERRORS = ("", "Outage", "GraphRecursionError")  # any other error of a new run is a mistake of the generator
+ARGUMENTS = ("context", "configurable", "metadata", "recursion_limit", "durability", "before", "after")
 ENDS_SERVER = ("kill", "pause", "drain")
 # Facts for the checks of a stream, each with the facts of an event that imply it.
 STREAM_FACTS = {
@@ -55,6 +56,8 @@ class Player:
         self._paused: list[Server] = []
         self._version, self._memory = 0, InMemorySaver()
         self._agents: dict[str, str] = {}  # the agent of each thread
+        self._last: dict[str, Part] = {}  # the last request of each thread since the last deploy
+        self._rebuilds_context = "takeover" in plan and "store_context" not in plan
         self._retired: set[str] = set()  # the threads that the reference cannot follow
         self._unchecked = collections.defaultdict[str, set[str]](set)  # the facts of each thread since its stream was checked
         # The current event:
@@ -147,9 +150,10 @@ class Player:
             *self._faults,
             *(fault for event in plan["events"][self._request["number"] :] for fault in event.get("faults", [])),
         ]
-        options = {key: plan[key] for key in ("stream", "writers") if key in plan}
+        options = {key: plan[key] for key in ("stream", "writers", "store_context") if key in plan}
         options["ttl"] = SHORT_TTL if any(fault["kind"] in ("kill", "pause", "pause-node") for fault in later) else LONG_TTL
         settings = {"url": node.url, "clock": str(node.offset_file), "path": str(self._path), "async": "async" in plan}
+        settings["rebuilds"] = self._rebuilds_context
         with self._stage.lock:
             self._server = server if takes_over else self._server
             self._send(server, {**settings, "saver": options, "takeover": takes_over and plan.get("takeover", "resume")})
@@ -167,6 +171,7 @@ class Player:
 
     def _deploy(self, number: int) -> None:
         self._version += 1
+        self._last.clear()
         self._stage.note(f"event {number}: deploy v{self._version}")
         self._stop(self._server)
         for facts in self._unchecked.values():  # a deploy may rename the node at which a thread waits
@@ -211,8 +216,18 @@ class Player:
             if not (origins := list(self._reference.origins(request))):
                 return None
             request["origin"] = origins[event["back"] % len(origins)]
-        if "context" in event and "takeover" in self._plan:  # the program rebuilds the context from this key
+        if "context" in event and self._rebuilds_context:  # the program rebuilds the context from this key
             request["configurable"] = {**event.get("configurable", {}), **event["context"]}
+        last = self._last.get(str(request["thread"]))
+        if request.pop("console", False) and last and len(view.questions) == 1 and not view.failed:
+            # The reference passes the arguments of the run that has asked, and the server must find them in the thread.
+            request = {key: request[key] for key in request if key not in (*ARGUMENTS, "by_id")} | {"console": True}
+            request |= {key: last[key] for key in ARGUMENTS if key in last}
+            self._stage.count("answer in the console")
+        if "by_id" in request or len(view.questions) > 1:
+            # LangGraph would use an old answer for a new question, whereas a takeover asks that question.
+            request["faults"] = [] if self._reference.has_old_answer(request) else request.get("faults", [])
+        self._last[str(request["thread"])] = request
         return request
 
     def _play(self, request: Part) -> None:
@@ -265,7 +280,7 @@ class Player:
     def _facts_of(self, request: Part, view: View) -> set[str]:
         """Return the facts that are known before a request starts."""
         parts = list(walk(self._plan["graph"]))
-        kinds, given = {part["kind"] for part in parts}, request.get("configurable", {}).values()
+        kinds = {part["kind"] for part in parts}
         facts = {
             request["kind"]: True,
             "parallel": "parallel" in kinds,
@@ -275,12 +290,7 @@ class Player:
             "supersedes": request["kind"] != "continue" and (view.failed or view.questions),
             "answer": request["kind"] == "continue" and view.questions,
             "answer-by-id": request["kind"] == "continue" and len(view.questions) > ("by_id" not in request),
-            "request-breakpoint": request.get("before") or request.get("after"),
-            "reached": not (request.get("before") or request.get("after")),  # a takeover knows each breakpoint that lies ahead
-            "own-durability": "takeover" in self._plan,
-            "options": {"context", "metadata", "recursion_limit"} & set(request)
-            or request.get("durability", "sync") != "sync"
-            or any(isinstance(value, (list, dict)) for value in given),
+            "console": "console" in request,
         }
         return {fact for fact, is_true in facts.items() if is_true}
 
@@ -289,7 +299,8 @@ class Player:
         if (crashes := labels.get("hawser.crashed")) is None:
             return False
         is_exhausted = crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS  # claims have expired on a busy machine
-        if not is_exhausted and "context" not in self._request:  # a saver need not store a context
+        lacks_context = "context" in self._request and not self._rebuilds_context and "store_context" not in self._plan
+        if not is_exhausted and not (lacks_context and "context" in labels.get("hawser.declined", "")):
             raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with the labels {labels}", self._facts)
         self._stage.count("takeovers exhausted" if is_exhausted else "takeover declined")
         return True
@@ -306,8 +317,7 @@ class Player:
         """Send the request to the server, and inject each fault when the run reaches its call."""
         request, expected = self._request, self._expected
         assert expected.outcome
-        # A resumed run counts its steps from zero, so a run that reaches its recursion limit has no reference.
-        faults = [] if expected.outcome["error"] == "GraphRecursionError" else list(request.get("faults", []))
+        faults = list(request.get("faults", []))
         has_renamed = any(event.get("change") == "rename" for event in self._plan["events"][: request["number"]])
         if has_renamed and request["kind"] != "message":  # a takeover skips a thread whose next node is not in its graph
             faults = []
@@ -390,7 +400,7 @@ class Player:
         with self._stage.lock:
             self._facts |= {kind, "interrupted"}
             if call["type"] == "breakpoint":
-                self._facts = self._facts - {"request-breakpoint"} | {"reached"}
+                self._facts.add("reached")
             if self._request.get("durability") != "exit":
                 self._floor = call.get("checkpoint", self._floor)
             if kind == "pause":

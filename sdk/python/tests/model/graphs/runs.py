@@ -78,9 +78,7 @@ def compare(request: Part, expected: Run, actual: Run, facts: Collection[str]) -
         raise violation("calls", f"the numbers of these calls differ from the reference: {[*(made - wanted), *(wanted - made)]}")
     configs = {key_of(call): call["config"] for call in expected.calls}
     for call in actual.calls:
-        right = dict(configs[key_of(call)])
-        if "durability" not in request or "own-durability" in facts:
-            del right["durability"]
+        right = configs[key_of(call)]
         if changes := [
             f"{key} {call['config'][key]} instead of {right[key]}" for key in right if call["config"][key] != right[key]
         ]:

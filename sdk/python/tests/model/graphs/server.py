@@ -90,7 +90,9 @@ def _main(log: pathlib.Path) -> None:
 def _serve(settings: Part) -> None:
     hostclock.follow(pathlib.Path(settings["clock"]))
     saver = HawserSaver(Hawser(settings["url"], timeout=120), **settings["saver"])
-    application = Application(pathlib.Path(settings["path"]), saver, is_async=settings["async"])
+    application = Application(
+        pathlib.Path(settings["path"]), saver, is_async=settings["async"], rebuilds_context=settings["rebuilds"]
+    )
     is_stopping, requests = threading.Event(), list[threading.Thread]()
 
     def perform(request: Part) -> None:
@@ -123,19 +125,15 @@ def _take_over(application: Application, saver: HawserSaver, settings: Part) -> 
     """Start to resume threads in one of the manual's three ways, and return a function that stops after the current runs."""
     graph, is_async, is_stopped = application.graph, settings["async"], threading.Event()
 
-    def options(config: Any) -> dict[str, Any]:
-        user = config["configurable"].get("user")
-        return {"context": {"user": user} if user else None, "durability": "sync", "control": application.control}
-
     def run(config: Any) -> Any:
-        return (graph.ainvoke if is_async else graph.invoke)(None, config, **options(config))
+        return (graph.ainvoke if is_async else graph.invoke)(None, config, **application.options(config))
 
     def scan() -> None:
         while not is_stopped.wait(SCAN):
             try:
                 with contextlib.closing(saver.unfinished(graph)) as configs:
                     for config in configs:
-                        application.invoke(None, config, **options(config))
+                        application.invoke(None, config, **application.options(config))
                         if is_stopped.is_set():
                             break
             except Exception:

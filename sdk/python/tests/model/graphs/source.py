@@ -17,7 +17,7 @@ IMPORTS = {
     "langchain_core.messages": ["AIMessage", "HumanMessage", "RemoveMessage"],
     "langgraph.cache.memory": ["InMemoryCache"],
     "langgraph.graph": ["END", "START", "MessagesState", "StateGraph"],
-    "langgraph.types": ["CachePolicy", "RetryPolicy", "interrupt"],
+    "langgraph.types": ["CachePolicy", "RetryPolicy", "Send", "interrupt"],
     "model.graphs.kit": ["Context", "Model", "State", "last_answer", "report", "areport", "topic"],
 }
 
@@ -101,7 +101,7 @@ class _Module:
 
     def _subgraph(self, part: Part) -> None:
         self._builder(part["name"], "MessagesState", part["body"])
-        self._definitions[-1] += f"\n{part['name']} = {part['name']}.compile()"
+        self._definitions[-1] += f"\n{part['name']} = {part['name']}.compile({'checkpointer=True' * ('memory' in part)})"
 
     def _chain(self, builder: str, blocks: list[Part], targets: list[str], lines: list[str]) -> list[str]:
         """Prepend the statements for blocks that lead to ``targets``, and return the first nodes as expressions."""
@@ -109,6 +109,10 @@ class _Module:
             name = block["name"]
             if block["kind"] == "parallel":
                 branches = [self._chain(builder, [branch], targets, lines)[0] for branch in block["body"]]
+                if branches and "send" in block:
+                    sends = ", ".join(f"Send({branch}, state)" for branch in branches)
+                    route = f'{builder}.add_conditional_edges("{name}", lambda state: [{sends}])'
+                    lines[:0], branches = [f'{builder}.add_node("{name}", lambda state: None)', route], [f'"{name}"']
                 targets = branches or targets
             elif block["kind"] == "loop":
                 body: list[str] = []

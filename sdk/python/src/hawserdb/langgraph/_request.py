@@ -1,0 +1,194 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The arguments of a run, which its checkpoints store for the process that resumes it. TypeScript uses the same format."""
+
+from __future__ import annotations
+
+import datetime
+import decimal
+import re
+import secrets
+import uuid
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, cast
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import EXCLUDED_METADATA_KEYS, PendingWrite
+from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
+
+from .caller import DURABILITY, NULL_TASK, Loop
+from .errors import CannotResume
+from .record import Record, Value
+from .values import dump, load
+
+RESUMED_ID = "__hawser_request"  # in the config of a resumed run: the id of its request
+SECTIONS = ("configurable", "metadata")
+THREAD_ID = ("configurable", "thread_id")
+OPTIONS = ("recursion_limit", "max_concurrency", "run_name")
+SIDES = ("before", "after")
+INTERNAL = ("__pregel_", "__hawser_")
+SCALARS = (str, int, float, bool, type(None))
+LEAVES = (*SCALARS, uuid.UUID, datetime.date, datetime.datetime, decimal.Decimal)
+SECRET = re.compile("^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE)  # includes LangGraph's words for traces
+MAX_DEPTH = 16  # of nested lists and dicts
+
+
+@dataclass(frozen=True)
+class Request:
+    """The arguments of one call of ``invoke`` or ``stream``. A takeover keeps the request of the run that it resumes."""
+
+    id: str
+    turn: int = 0
+    """The number of answers from the console with which the request has continued."""
+    config: Mapping[str, Any] = field(default_factory=dict)
+    durability: str = ""
+    breakpoints: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The nodes before and after which the run stops. "*" stands for all nodes."""
+    overrides: Sequence[str] = ()
+    """The sides on which the call has replaced the compiled breakpoints."""
+    answers: Mapping[str, Any] = field(default_factory=dict)
+    """The answers that the run has received, by the ids of their interrupts."""
+    context: Any = None
+    context_type: str = ""
+    """The name of the context's class, if the run had a context. ``context`` is None unless it is stored."""
+    omitted: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The keys of ``configurable`` and ``metadata`` whose values are not stored."""
+    replay: str = ""
+    """If the run started at an explicit checkpoint, the id before which its subgraphs look up their memory."""
+
+    @classmethod
+    def of(cls, loop: Loop, serde: SerializerProtocol, *, store_context: bool) -> Request:
+        """Return the request of a starting run."""
+        given, context = loop.config, loop.context
+        # LangGraph marks its default recursion limit with a subclass of int.
+        config: dict[str, Any] = {key: given[key] for key in OPTIONS if type(given.get(key)) in (int, str)}
+        omitted: dict[str, list[str]] = {}
+        for section in SECTIONS:
+            for key, value in given.get(section, {}).items():
+                if (key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID) or str(key).startswith(INTERNAL):
+                    continue
+                if _is_storable(serde, key, value):
+                    config.setdefault(section, {})[key] = value
+                elif key != "thread_id":
+                    omitted.setdefault(section, []).append(str(key))
+        return cls(
+            secrets.token_hex(6),
+            config={**config, "tags": loop.tags} if loop.tags else config,
+            durability=given["configurable"].get(DURABILITY, ""),
+            breakpoints={side: names for side in SIDES if (names := loop.breakpoints(side))},
+            overrides=[side for side in SIDES if loop.overrides_breakpoints(side)],
+            context=context if store_context and _survives(serde, context) else None,
+            context_type="" if context is None else type(context).__qualname__,
+            omitted=omitted,
+        )
+
+    @classmethod
+    def load(cls, serde: SerializerProtocol, record: Record) -> Request:
+        """Return the request of a checkpoint, or raise CannotResume."""
+        if not record.request:
+            raise CannotResume("the run's arguments are unknown, because the saver was of release 0.3.0 or earlier")
+        try:
+            return cls(**load(serde, record.request))
+        except Exception as error:
+            raise CannotResume(f"this process cannot decode the run's arguments ({type(error).__name__})") from error
+
+    def dump(self, serde: SerializerProtocol) -> Value:
+        """Serialize the fields that are not empty."""
+        return dump(serde, {name: value for name, value in vars(self).items() if value})
+
+    def config_for(self, thread: str) -> RunnableConfig:
+        """Return the config that resumes the request on a thread."""
+        configurable = {**self.config.get("configurable", {}), RESUMED_ID: self.id}
+        if str(configurable.get("thread_id")) != thread:  # a fork has another id; otherwise a number stays a number
+            configurable["thread_id"] = thread
+        if self.durability:
+            configurable[DURABILITY] = self.durability
+        return cast("RunnableConfig", {**self.config, "configurable": configurable})
+
+    def with_answers(self, given: object, writes: Sequence[PendingWrite]) -> Request:
+        """Return the request with the answers in ``Command(resume=given)``, or by default with the answer in ``writes``."""
+        if is_by_id(given):
+            return replace(self, answers=cast("Mapping[str, Any]", given))
+        if given is None:
+            given = next((value for task, channel, value in writes if (task, channel) == (NULL_TASK, RESUME)), None)
+        ids = {id for _, id in _questions(writes)}  # noqa: A001
+        return replace(self, answers={ids.pop(): given} if given is not None and len(ids) == 1 else {})
+
+    def unused_answers(self, writes: Sequence[PendingWrite]) -> dict[str, Any]:
+        """Return the answers to the questions that are still open in the writes of a checkpoint."""
+        failed = {task for task, channel, _ in writes if channel == ERROR}
+        used = {task: value[-1:] for task, channel, value in writes if channel == RESUME and task in failed}
+        answers = self.answers
+        return {id: answers[id] for task, id in _questions(writes) if id in answers and used.get(task) != [answers[id]]}  # noqa: A001
+
+    def restore(self, loop: Loop, *, is_secret: bool) -> None:
+        """Give the request's arguments to a starting run, or raise CannotResume. The run's own values and context have priority."""
+        config = loop.config
+        for section, keys in self.omitted.items():
+            if key := next((key for key in keys if key not in map(str, config.get(section, {}))), None):
+                name = "a key" if is_secret else repr(key[:100])
+                raise CannotResume(f"the value of {name} in {section} is not stored, because it is an object or may be a secret")
+        for name in (name for names in self.breakpoints.values() for name in names):
+            if name != "*" and name not in loop.nodes:
+                raise CannotResume(f"the run has a breakpoint at the node {name[:100]!r}, which the graph no longer has")
+        if self.context_type and loop.context is None:
+            if self.context is None:
+                raise CannotResume("the run had a context, which is not stored")
+            if type(self.context).__qualname__ != self.context_type:
+                raise CannotResume(f"the run's context is no longer a valid {self.context_type[:100]}")
+            loop.context = self.context
+        for section in SECTIONS:
+            for key, value in self.config.get(section, {}).items():
+                if key not in config[section]:
+                    loop.configure(key, value, section)
+        config.update({key: self.config[key] for key in OPTIONS if key in self.config})
+        for side in SIDES:
+            own = () if side in self.overrides and not loop.overrides_breakpoints(side) else loop.breakpoints(side)
+            loop.set_breakpoints(side, [*self.breakpoints.get(side, ()), *own])
+
+
+def is_by_id(answer: object) -> bool:
+    """Report whether LangGraph reads the argument of ``Command(resume=...)`` as a map from the ids of interrupts to answers."""
+    return isinstance(answer, dict) and all(isinstance(key, str) and re.fullmatch("[0-9a-f]{32}", key) for key in answer)
+
+
+def _questions(writes: Sequence[PendingWrite]) -> list[tuple[str, str]]:
+    """Return the task and the id of each interrupt whose task has not finished."""
+    finished = {task for task, channel, _ in writes if channel not in (INTERRUPT, RESUME) and not channel.startswith("__error")}
+    return [
+        (task, question.get("id", "") if isinstance(question, dict) else getattr(question, "id", ""))
+        for task, channel, value in writes
+        if channel == INTERRUPT and task not in finished
+        for question in (value if isinstance(value, (list, tuple)) else [value])
+    ]
+
+
+def _is_storable(serde: SerializerProtocol, key: object, value: object) -> bool:
+    """Report whether an entry of a config may be stored. LangGraph itself stores scalars, unless their key begins with "__"."""
+    if not isinstance(key, str) or key.startswith("__"):
+        return False
+    return type(value) in SCALARS or (_is_data(value, MAX_DEPTH, is_secret=bool(SECRET.search(key))) and _survives(serde, value))
+
+
+def _is_data(value: object, depth: int, *, is_secret: bool) -> bool:
+    """Report whether a value is plain data, with no string below a key that suggests a secret."""
+    if type(value) is list and depth:
+        return all(_is_data(item, depth - 1, is_secret=is_secret) for item in value)
+    if type(value) is dict and depth:
+        return all(
+            isinstance(key, str) and _is_data(item, depth - 1, is_secret=is_secret or bool(SECRET.search(key)))
+            for key, item in value.items()
+        )
+    return type(value) in LEAVES and not (is_secret and isinstance(value, str))
+
+
+def _survives(serde: SerializerProtocol, value: object) -> bool:
+    """Report whether the serializer restores a value unchanged."""
+    try:
+        copy = load(serde, dump(serde, value))
+        return type(copy) is type(value) and bool(type(value).__eq__ is object.__eq__ or copy == value)
+    except Exception:
+        return False

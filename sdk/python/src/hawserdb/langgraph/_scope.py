@@ -1,0 +1,73 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Follows the root graph and each subgraph of a run, and makes them continue as the interrupted run would have.
+
+To LangGraph, every resumed run is a person's request: it passes the breakpoint at which it starts, counts its steps from
+zero, and offers the last answer again. Each checkpoint therefore has a label with the request that has saved it. A request
+has approved the checkpoints that existed before it, and none of its own.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, cast
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.serde.types import RESUME
+
+from .caller import NULL_TASK, RESUME_MAP, Loop, Progress
+from .place import Place
+from .record import Record
+
+if TYPE_CHECKING:
+    from ._run import Run
+
+SCOPE = "__pregel_hawser_scope"  # the key in a run's config; LangGraph's debug output omits keys with this prefix
+REQUEST = "request"  # the label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph
+BREAKPOINT = "breakpoint"  # the label of a checkpoint that follows a node in interrupt_after
+
+
+class Scope:
+    """One call of a graph or subgraph. LangGraph passes it in the config to each save, and to the graph's subgraphs."""
+
+    def __init__(self, run: Run, place: Place, loop: Loop) -> None:
+        parent = scope_of(loop.config) if place.ns else None
+        self.run, self.place = run, place
+        self._is_unapproved: bool = bool(parent and parent._is_unapproved)  # whether the request has saved the first checkpoint
+        self.progress = Progress(loop)
+        loop.configure(SCOPE, self)
+
+    def labels(self, metadata: CheckpointMetadata) -> dict[str, str]:
+        """Return the labels for a checkpoint of this graph."""
+        request = self.run.request
+        labels = {REQUEST: f"{request.id}/{request.turn}/{self.progress.last_step}"}
+        return {**labels, BREAKPOINT: "after"} if self.progress.stops_after == metadata.get("step", "") else labels
+
+    def has_saved(self, record: Record) -> bool:
+        """Report whether the run's request has saved a checkpoint."""
+        return record.labels.get(REQUEST, "").partition("/")[0] == self.run.request.id
+
+    def resume(self, loop: Loop, record: Record, saved: CheckpointTuple) -> CheckpointTuple:
+        """Prepare a resumed run to continue this graph from a checkpoint, and return the checkpoint as the run must see it."""
+        request, writes, is_own = self.run.request, saved.pending_writes or [], self.has_saved(record)
+        self._is_unapproved = self._is_unapproved or is_own
+        if self.place.ns and self._is_unapproved and saved.metadata.get("parents") != loop.parents:
+            loop.take_input()  # the checkpoint is the subgraph's memory of an earlier call
+        elif self._is_unapproved and loop.is_resuming:
+            turn, _, last_step = record.labels.get(REQUEST, "").partition("/")[2].partition("/")
+            loop.continue_unapproved(
+                saved.checkpoint,
+                last_step=int(last_step) if is_own and turn == str(request.turn) else None,
+                stops=BREAKPOINT in record.labels,
+            )
+        if self.run.has_new_answer:
+            return saved
+        # An answer without an id would go to the next question, even if the interrupted run has already used that answer.
+        loop.configure(RESUME_MAP, request.unused_answers(writes))
+        return saved._replace(pending_writes=[write for write in writes if write[:2] != (NULL_TASK, RESUME)])
+
+
+def scope_of(config: RunnableConfig) -> Scope | None:
+    """Return the scope of the innermost graph that has passed on a config."""
+    return cast("Scope | None", config.get("configurable", {}).get(SCOPE))
