@@ -3,18 +3,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import ctypes
 import gc
 import json
+import multiprocessing
 import socket
 import socketserver
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from relay import Relay, impatient
+from wait import until
 
-from hawserdb import Agent, Conflict, Hawser, HawserError, OutcomeUnknown, Unavailable, testing
+from hawserdb import Agent, AsyncHawser, Conflict, Hawser, HawserError, OutcomeUnknown, Unavailable, Watch, testing
+from hawserdb._http import Interrupt
+from hawserdb.calls import in_thread
 
 
 def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, agent: Agent) -> None:
@@ -186,6 +192,72 @@ def test_a_call_that_outlasts_close_leaves_no_connection(hawser):
         relay.on_request = lambda: None
         client.call("GET", "agents")
         assert len(endpoint._idle) == 1
+
+
+def test_a_retry_after_close_leaves_no_connection(hawser):
+    with Relay(hawser.url) as relay, Hawser(relay.url, timeout=120) as client:
+        relay.faults = [client.close]
+        client.call("GET", "agents")
+        assert len(relay.requests) == 2
+        assert not client._transport._endpoints[0]._idle
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+@pytest.mark.parametrize("kind", ["watch"])
+def test_close_ends_readers(hawser, agent, kind, is_down):
+    agent.save(1)
+    with Relay(hawser.url) as relay, Hawser(relay.url if is_down else hawser.url, timeout=3600) as client:
+        reader = Watch(client, "silent", [], None) if kind == "watch" else client.agent(agent.name).follow_stream()
+        relay.faults = ["page"] * 1000
+        events = in_thread(list, reader)
+        until(lambda: relay.requests if is_down else reader._stream)
+        client.close()
+        assert events.result(120) == []
+        assert reader._stream is None
+
+
+def test_close_ends_async_watches_and_no_later_ones(hawser, agent):
+    async def main():
+        async with AsyncHawser(hawser.url) as client, client.watch(agent.name) as earlier:
+            pending = asyncio.ensure_future(anext(earlier, None))
+            await asyncio.sleep(0)
+            client.close()
+            assert await asyncio.wait_for(pending, 120) is None
+            async with client.watch(agent.name) as later:
+                agent.save(1)
+                assert (await anext(later)).name == agent.name
+
+    asyncio.run(main())
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_close_in_a_forked_child_leaves_the_watch_of_the_parent(hawser, agent):
+    with Hawser(hawser.url) as client, client.watch(agent.name) as watch:
+        stream = watch._stream
+        child = multiprocessing.get_context("fork").Process(target=client.close)
+        child.start()
+        child.join()
+        agent.save(1)
+        assert next(watch).name == agent.name
+        assert watch._stream is stream
+
+
+@pytest.mark.parametrize("phase", ["connect", "handshake", "backoff"])
+def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
+    monkeypatch.setattr("hawserdb._http.MIN_BACKOFF", 1000)
+    interrupt = Interrupt(time.monotonic)
+    with socket.socket() as server, socket.socket() as first:
+        server.bind(("127.0.0.1", 0))
+        if phase != "backoff":
+            server.listen(0)
+        if phase == "connect":
+            first.connect(server.getsockname())  # fills the backlog
+        with Hawser(f"{'https' if phase == 'handshake' else 'http'}://127.0.0.1:{server.getsockname()[1]}", timeout=3600) as client:
+            call = in_thread(lambda: client.call("GET", "agents", interrupt=interrupt))
+            until(lambda: interrupt._changed._waits if phase == "backoff" else interrupt._socket)
+            time.sleep(0.2)  # the test also passes if the call has not reached its phase
+            interrupt.abort()
+            assert isinstance(call.exception(60), Unavailable)
 
 
 def test_a_burst_of_calls_leaves_a_limited_number_of_connections(hawser, monkeypatch):

@@ -11,6 +11,7 @@ import os
 import socket
 import ssl
 import time
+from collections.abc import Callable
 from urllib.parse import urlsplit
 
 from ._credentials import Credentials
@@ -21,6 +22,9 @@ DEFAULT_URL = "http://127.0.0.1:7480"
 IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
 MAX_IDLE = 128  # idle connections to one node, so that a burst of calls does not keep the process at its open-file limit
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
+
+Guard = Callable[[socket.socket], contextlib.AbstractContextManager[object]]
+"""Lets another thread shut a socket down during a block."""
 
 
 class Endpoint:
@@ -51,7 +55,7 @@ class Endpoint:
         self._pid = os.getpid()
         self._idle: collections.deque[tuple[float, socket.socket]] = collections.deque()
 
-    def acquire(self, timeout: float) -> socket.socket:
+    def acquire(self, timeout: float, guard: Guard | None = None) -> socket.socket:
         """Return a connection for exclusive use, or open one within ``timeout``. A forked process opens its own connections."""
         if self._pid != os.getpid():
             self._close_idle()
@@ -64,21 +68,38 @@ class Endpoint:
             if time.monotonic() - since < IDLE_TIMEOUT:
                 return sock
             sock.close()
-        return self._connect(timeout)
+        return self._connect(timeout, guard)
 
-    def _connect(self, timeout: float) -> socket.socket:
+    def _connect(self, timeout: float, guard: Guard | None) -> socket.socket:
         context = self._tls.tls() if self._tls else None
-        sock = socket.create_connection((self._host, self._port), timeout)
+        sock = self._dial(timeout, guard) if guard else socket.create_connection((self._host, self._port), timeout)
         try:
             with contextlib.suppress(OSError):
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if context:
                 sock = context.wrap_socket(sock, server_hostname=self._host, do_handshake_on_connect=False)
-                sock.do_handshake()
+                with (guard or contextlib.nullcontext)(sock):
+                    sock.do_handshake()
         except BaseException:
             sock.close()
             raise
         return sock
+
+    def _dial(self, timeout: float, guard: Guard) -> socket.socket:
+        """Do what ``socket.create_connection`` does, under a guard."""
+        error = OSError(f"{self._host} has no address")
+        for family, kind, protocol, _, address in socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM):
+            try:
+                with contextlib.ExitStack() as on_error:
+                    sock = on_error.enter_context(socket.socket(family, kind, protocol))
+                    sock.settimeout(timeout)
+                    with guard(sock):
+                        sock.connect(address)
+                    on_error.pop_all()
+                    return sock
+            except OSError as cause:
+                error = cause
+        raise error
 
     def release(self, sock: socket.socket, generation: int) -> None:
         """Put a connection into the pool, or close it if it was acquired in an earlier ``generation``.

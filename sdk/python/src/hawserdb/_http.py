@@ -33,7 +33,7 @@ from ._retry_after import delay_in
 from ._setting import variable
 from ._stream import Stream
 from ._transfer import CHUNK_SIZE, Transfer
-from ._waits import Wait, block, can_suspend
+from ._waits import Notifier, Wait, block, can_suspend
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
@@ -64,8 +64,9 @@ class Interrupt:
     """Lets another thread end a waiting call early."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
-        self._clock, self._lock = clock, threading.Lock()
+        self._clock, self._lock = clock, threading.RLock()  # a signal handler may close a watch
         self._socket: socket.socket | None = None
+        self._changed = Notifier()
         self.fired = threading.Event()
         self.sent_at = clock()
         """When the last attempt of the call began."""
@@ -74,6 +75,7 @@ class Interrupt:
         """End or prevent the call. The call still returns a response that the node had already sent."""
         if not self.fired.is_set():
             self.fired.set()
+            self._changed.notify()
             if self._shut_down(socket.SHUT_WR):  # the node cancels a request when its sender hangs up
                 timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
                 timer.daemon = True
@@ -82,7 +84,12 @@ class Interrupt:
     def abort(self) -> None:
         """End or prevent the call, without waiting for a response that the node may have sent."""
         self.fired.set()
+        self._changed.notify()
         self._shut_down(socket.SHUT_RDWR)
+
+    async def wait(self, seconds: float) -> bool:
+        """Wait until the interrupt has fired or some seconds have passed, and report whether it has fired."""
+        return await self._changed.wait_for(self.fired.is_set, seconds)
 
     @contextlib.contextmanager
     def attempt(self, connection: socket.socket) -> Iterator[None]:
@@ -122,11 +129,25 @@ class Transport:
         self._credentials = credentials
         self._preferred = 0  # index of the endpoint that answered last
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
+        self._closes = 0  # the number of calls of close
+        self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
         self.clock = ClusterClock(self)
         weakref.finalize(self, _retire, self._endpoints)
 
     def close(self) -> None:
-        """Close the idle connections, and stop keeping a folder's node running."""
+        """End the watches and stream readers, close the idle connections, and stop keeping a folder's node running."""
+        self._closes += 1
+        for method, pid in self._readers.copy().items():
+            if pid == os.getpid() and (close := method()):  # a forked child shares the connection with its parent
+                close()
+        self._disconnect()
+
+    def on_close(self, close: Callable[[], None]) -> None:
+        """Make :meth:`close` call a method of a reader, without keeping that reader alive."""
+        readers = self._readers
+        readers[weakref.WeakMethod(close, lambda method: readers.pop(method, None))] = os.getpid()
+
+    def _disconnect(self) -> None:
         for endpoint in self._endpoints:
             endpoint.close()
         if self._folder:
@@ -188,7 +209,7 @@ class Transport:
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
-        attempts, sent, pause = 0, 0, MIN_BACKOFF
+        attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         foreign: set[int] = set()  # the endpoints that belong to another cluster
@@ -214,6 +235,8 @@ class Transport:
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
             exchange, sent_at = _Exchange(self._endpoints[index], limit, stream, latest, interrupt), now()
             error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
+            if closes != self._closes:  # a call that began before close leaves nothing open
+                self._disconnect()
             self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
             if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
@@ -247,10 +270,11 @@ class Transport:
             if expected >= end:
                 final = self._give_up(refusal if refusal and error.__cause__ else error, bool(write and sent))
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
-                    await _sleep(max(end - time.monotonic(), 0))
+                    await _sleep(max(end - time.monotonic(), 0), interrupt)
                     vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
                 raise final
-            await _sleep(sleep)
+            if await _sleep(sleep, interrupt):
+                raise error
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
         """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
@@ -328,11 +352,15 @@ def query_string(query: Mapping[str, Any]) -> str:
     return "&".join(filter(None, fields))
 
 
-async def _sleep(seconds: float) -> None:
+async def _sleep(seconds: float, interrupt: Interrupt | None) -> bool:
+    """Sleep, and report whether the interrupt has fired."""
+    if interrupt:
+        return await interrupt.wait(seconds)
     if await can_suspend():
         await Wait(seconds)
     else:
         time.sleep(seconds)
+    return False
 
 
 class _Exchange:
@@ -355,7 +383,8 @@ class _Exchange:
         """Return the node's successful response, its error, or the error that prevented a response."""
         head = request_head(method, target, self._endpoint.authority, headers, None if body is None else len(body))
         try:
-            answer = await self._exchange(self._endpoint.acquire(connect_timeout), Response(method), head, body or b"", headers)
+            sock = self._endpoint.acquire(connect_timeout, self._interrupt.attempt if self._interrupt else None)
+            answer = await self._exchange(sock, Response(method), head, body or b"", headers)
         except (OSError, http.client.HTTPException) as cause:
             kind = OutcomeUnknown if self.sent else Unavailable
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")

@@ -624,7 +624,7 @@ class AsyncHawser:
         self.close()
 
     def close(self) -> None:
-        """Close the idle connections."""
+        """End the watches and stream readers, and close the connections. See :meth:`Hawser.close`."""
         self.sync.close()
 
     @property

@@ -116,7 +116,10 @@ class Hawser:
         self.close()
 
     def close(self) -> None:
-        """Close the idle connections, and stop keeping a folder's node running. The client can be used again."""
+        """End the watches and stream readers, close the connections, and stop keeping a folder's node running.
+
+        A call in progress continues, and closes its connection when it ends. The client can be used again.
+        """
         self._transport.close()
 
     @property

@@ -9,10 +9,12 @@ import collections
 import datetime
 import http.client
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from ._http import Interrupt
 from ._waits import Wait, block
 from .errors import HawserError, from_problem
 from .version import moment
@@ -48,7 +50,7 @@ class Event:
 
 
 class Watch:
-    """An iterator that yields events until it is closed. If a node fails, it continues at another node."""
+    """An iterator that yields events until it or its client is closed. If a node fails, it continues at another node."""
 
     def __init__(self, db: Hawser, prefix: str, kinds: list[str], after: str | None) -> None:
         self._db, self._after = db, after or ""
@@ -56,6 +58,8 @@ class Watch:
         self._events: collections.deque[Event] = collections.deque()
         self._stream: Stream | None = None
         self._closed = False
+        self._interrupt = Interrupt(time.monotonic)
+        db._transport.on_close(self.close)
 
     def __iter__(self) -> Self:
         return self
@@ -69,6 +73,7 @@ class Watch:
     def close(self) -> None:
         """End the watch. Any thread may call this."""
         self._closed = True
+        self._interrupt.abort()
         self._disconnect()
 
     def _disconnect(self) -> None:
@@ -95,7 +100,14 @@ class Watch:
         """Connect with retries, and read the cursor from which the watch can resume without missing events."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
-            answer = await self._db._request("GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT)
+            try:
+                answer = await self._db._request(
+                    "GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT, interrupt=self._interrupt
+                )
+            except HawserError:
+                if self._closed:
+                    return
+                raise
             if answer.stream is None:
                 raise HawserError("the node closed the watch immediately")
             self._stream = answer.stream
