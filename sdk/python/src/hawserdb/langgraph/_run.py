@@ -264,7 +264,7 @@ class Run:
         elif self.is_idle or self._must_continue:
             self._continue()
         elif self.is_in_doubt and not self.is_superseded and (hold := self._monitor.hold) and hold.left > 0:
-            self._log.relabel()
+            self._log.relabel(run=self)
 
     def wake(self) -> None:
         """Count an idle run as in progress again if the caller has continued to read its stream."""
@@ -291,7 +291,7 @@ class Run:
                 self.acquire_lock(0)
         try:
             if self._was_running:
-                self._log.relabel()
+                self._log.relabel(run=self)
         finally:
             if self._has_ended:
                 self.finish()

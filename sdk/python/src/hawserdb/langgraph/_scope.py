@@ -58,7 +58,7 @@ class Scope:
             turn, _, last_step = record.labels.get(REQUEST, "").partition("/")[2].partition("/")
             loop.continue_unapproved(
                 saved.checkpoint,
-                last_step=int(last_step) if is_own and turn == str(request.turn) else None,
+                last_step=int(last_step) if is_own and last_step and turn == str(request.turn) else None,
                 stops=BREAKPOINT in record.labels,
             )
         if self.run.has_new_answer:

@@ -10,7 +10,7 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from .._waits import Wait
 from ..agent import Agent, Unchanged, time_for
@@ -21,6 +21,9 @@ from ._status import LEASE, ThreadStatus
 from .errors import ConcurrentRun
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
+
+if TYPE_CHECKING:
+    from ._run import Run
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
@@ -205,11 +208,14 @@ class CheckpointLog:
         if self.status.is_superseded:
             raise ConcurrentRun(f"another writer has continued thread {self.place.thread!r}")
 
-    def relabel(self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None) -> bool:
+    def relabel(
+        self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None, run: Run | None = None
+    ) -> bool:
         """Save the newest checkpoint again with the current status, and report whether it was saved.
 
         Nothing is saved if another process saves first, if ``at`` is given and is not the newest version, or if the
-        newest version has the labels in ``unless``. ``request`` replaces the checkpoint's request.
+        newest version has the labels in ``unless``. ``request`` replaces the checkpoint's request. A save for ``run`` is
+        skipped if that run has ended or was superseded, because the thread may then belong to a takeover.
         """
         with self._lock:
             if unless and unless.items() <= self.newest_labels().items():
@@ -218,6 +224,8 @@ class CheckpointLog:
                 self.refresh()
             record = self.find(self.newest or self.last)
             if not record or (at and at != self.agent.head) or self.status.is_superseded:
+                return False
+            if run and (run.is_superseded or run not in self.status.runs):
                 return False
             try:
                 self._save(replace(record, request=request) if request else record)
