@@ -14,6 +14,7 @@ import { fileURLToPath } from "node:url";
 import { Hawser } from "../../../sdk/typescript/src/client";
 import { startServer } from "../../../sdk/typescript/src/testing";
 import { openBrowser } from "./browser";
+import { compiledReader } from "./manual";
 
 const python = fileURLToPath(new URL("../../../sdk/python", import.meta.url));
 
@@ -53,6 +54,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
     await cluster.stop();
     rmSync(gates, { recursive: true });
   });
+  writeFileSync(`${gates}/browser.js`, compiledReader());
   const nodes = cluster.url.split(",");
   const db = new Hawser({ url: cluster.url, timeout: 120_000 });
   const page = await browser.newPage();
@@ -63,7 +65,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
   page.on("pageerror", (error) => faults.push(error.message));
 
   const start = (args: string[], url = cluster.url) => {
-    const env = { ...process.env, HAWSER_URL: url, PYTHONPATH: `${python}/src` };
+    const env = { ...process.env, HAWSER_URL: url, PYTHONPATH: `${python}/src`, BROWSER_JS: `${gates}/browser.js` };
     const child = spawn("python3", ["-B", ...args], {
       cwd: `${python}/examples/chat`,
       env,
@@ -128,7 +130,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
     process.kill(cluster.pids[nodes.indexOf(reads.at(-1)?.origin as string)] as number, "SIGKILL");
   });
 
-  assert.notEqual(reads.at(-1)?.searchParams.get("after"), "", "the page resumes after its last event");
+  assert.ok(reads.at(-1)?.searchParams.get("after"), "the page resumes after its last event");
   assert.equal(await page.locator("main img").count(), 0);
   assert.deepEqual(faults, []);
   const state = await db.agent("chats/demo").load<{ content: string }[]>();
