@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -18,8 +19,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -303,6 +306,33 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	case <-again.Done():
 		t.Errorf("the node ended:\n%s", again.Tail(4000))
 	case <-time.After(2 * time.Second):
+	}
+}
+
+// Claim: when dev prints Ready, every node has the newest feature level and knows all addresses.
+// After the last node has died, dev prints no command that needs the deleted directory.
+func TestDev_IsCompleteWhenReady(t *testing.T) {
+	t.Parallel()
+	dev := devProcess(t, t.TempDir(), "--nodes", "3", "--base-port", strconv.Itoa(freeBase(t, 3)))
+	for endpoint := range strings.SplitSeq(pastedEndpoints.FindStringSubmatch(dev.Tail(1 << 16))[1], ",") {
+		conn, err := client.Dial(client.Config{Endpoints: []string{endpoint}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := conn.Cluster().Status(t.Context())
+		_ = conn.Close()
+		if err != nil || s.FeatureLevel != fsm.MaxLevel || slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.HTTPAddress == "" }) {
+			t.Errorf("%s: %+v, %v", endpoint, s, err)
+		}
+	}
+	for _, pid := range nodePIDs(t, dev.Tail(1<<16)) {
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitExit(t, dev)
+	if text := dev.Tail(1 << 16); strings.Count(text, "start it again with: ") != 2 || !strings.Contains(text, "its log ends with:") {
+		t.Errorf("dev said:\n%s", text)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -19,6 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
+
+// logTail is the number of bytes that dev prints of a log that it is about to delete.
+const logTail = 2000
 
 // Command returns the "hawser dev" command.
 func Command(env *cmdutil.Env) *cli.Command {
@@ -80,7 +84,10 @@ func runDev(env *cmdutil.Env, c *cli.Context, dir string) error {
 		return err
 	}
 	cmdutil.Notef(env.Stderr, "starting %s in %s\n", cmdutil.Plural(len(nodes), "node"), dir)
-	if err := StartLocalCluster(c.Context, local); err != nil {
+	if err = StartLocalCluster(c.Context, local); err == nil {
+		err = awaitServing(c.Context, local)
+	}
+	if err != nil {
 		stopErr := StopLocalCluster(c.Context, local)
 		if c.Err() != nil {
 			return stopErr // an interrupt is the normal way to end dev
@@ -88,7 +95,7 @@ func runDev(env *cmdutil.Env, c *cli.Context, dir string) error {
 		return errors.Join(err, stopErr)
 	}
 	printClusterInfo(env, local, c.String("data-dir") != "")
-	watchNodes(c.Context, env, local)
+	watchNodes(c.Context, env, local, c.String("data-dir") != "")
 	cmdutil.Notef(env.Stderr, "stopping\n")
 	return StopLocalCluster(c.Context, local)
 }
@@ -99,13 +106,17 @@ func stillUsed(env *cmdutil.Env, c *cli.Context, dir string) bool {
 	if err != nil {
 		return false
 	}
-	for _, n := range nodes {
-		if _, err := os.Stat(n.Dir); err == nil && localcluster.CheckFree([]localcluster.Node{n}) != nil {
-			cmdutil.Notef(env.Stderr, "node %s was restarted and is still running, so %s is kept: remove the directory after you stop the node\n", n.Name, dir)
-			return true
-		}
+	i := slices.IndexFunc(nodes, isRunning)
+	if i >= 0 {
+		cmdutil.Notef(env.Stderr, "node %s was restarted and is still running, so %s is kept: remove the directory after you stop the node\n", nodes[i].Name, dir)
 	}
-	return false
+	return i >= 0
+}
+
+// isRunning reports whether n has a data directory and its ports are in use.
+func isRunning(n localcluster.Node) bool {
+	_, err := os.Stat(n.Dir)
+	return err == nil && localcluster.CheckFree([]localcluster.Node{n}) != nil
 }
 
 // localDir returns the directory for a local cluster, and a function that removes the directory if
@@ -170,7 +181,8 @@ func selfCommand(name string, executable func() (string, error)) string {
 }
 
 // watchNodes reports each node that exits. It returns when ctx is canceled or all nodes have exited.
-func watchNodes(ctx context.Context, env *cmdutil.Env, local *localcluster.Cluster) {
+// Unless kept is set, the nodes' directory is removed after the last node has exited.
+func watchNodes(ctx context.Context, env *cmdutil.Env, local *localcluster.Cluster, kept bool) {
 	nodes := local.Nodes()
 	ended := make(chan int, len(nodes)) // each goroutine below sends once, and must not block
 	for i := range nodes {
@@ -185,6 +197,11 @@ func watchNodes(ctx context.Context, env *cmdutil.Env, local *localcluster.Clust
 		case <-ctx.Done():
 			return
 		case i := <-ended:
+			if running == 1 && !kept && !slices.ContainsFunc(nodes, isRunning) {
+				cmdutil.Notef(env.Stderr, "node %s exited (%s), and the temporary data is deleted (--data-dir DIR keeps it); its log ends with:\n%s\n",
+					nodes[i].Name, exitStatus(local.Process(i)), local.Process(i).Tail(logTail))
+				continue
+			}
 			cmdutil.Notef(env.Stderr, "node %s exited (%s); its log is %s\n  start it again with: %s\n",
 				nodes[i].Name, exitStatus(local.Process(i)), nodes[i].Log, restartCommand(local.Args(i)))
 		}
