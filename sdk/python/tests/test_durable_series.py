@@ -155,6 +155,39 @@ def test_workflows_that_share_a_name_at_different_times_both_run(db: Hawser, cap
     assert "rename one of the two series" in caplog.text
 
 
+def questions(db: Hawser) -> list[str]:
+    return [str(item) for item in db.call("GET", "waiting").json()["waiting"]]
+
+
+@pytest.mark.parametrize(
+    ("workflow", "length", "hour"), [("b:job", DAY, 13), ("b:job", HOUR, 13), ("a:job", DAY, 15), ("a:job", HOUR, 13)]
+)
+def test_a_person_is_asked_about_two_series_with_one_name(db: Hawser, workflow: str, length: datetime.timedelta, hour: int) -> None:
+    workers = [daily(13, workflow="a:job"), Series("n", length, NOON.replace(day=1, hour=hour), catch_up=False, workflow=workflow)]
+    for start in (0, 24):  # the question returns for as long as the conflict lasts
+        simulate(db, workers, start, start + 4)
+        [question] = questions(db)
+        assert "The series 'n' of workflow" in question
+        assert list(durable.list()) == []
+        db.agent("runs/.series-conflicts/n").delete()
+        assert questions(db) == []
+
+
+def test_equal_workers_and_completed_deploys_ask_nothing(db: Hawser) -> None:
+    simulate(db, [daily(13, workflow="old"), daily(13, workflow="old")], 0, 2)
+    simulate(db, [daily(13, workflow="new"), daily(13, workflow="new")], 2, 26)
+    simulate(db, [daily(15, workflow="new"), daily(15, workflow="new")], 26, 52)
+    assert questions(db) == []
+
+
+def test_the_workers_of_two_programs_report_their_series_with_one_name(db: Any) -> None:
+    first, second = (durable.workflow(name=name)(lambda run, period: None) for name in ("first", "second"))
+    first.every("tick", SECOND)
+    second.every("tick", 2 * SECOND)
+    with working(db, first), working(db, second):
+        until(lambda: questions(db))
+
+
 def test_a_run_of_another_workflow_does_not_block_a_series(db: Hawser) -> None:
     old, new = (durable.workflow(lambda run, period: None, name=name) for name in ("old", "new"))
     series = Series("n", DAY, None, catch_up=True, workflow=new.full_name)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 
 from ..agent import Agent
 from ..client import Hawser
-from ..errors import Conflict, Invalid, NotFound
+from ..errors import Conflict, HawserError, Invalid, NotFound
 from .inspection import RunStatus, status
 from .journal import PREFIX
 
@@ -30,6 +30,9 @@ OWNER = "series-workflow"
 PERIOD = "series-period"  # in seconds, of the schedule that handled the last period
 PENDING = "series-pending"  # the period that a worker has decided to start
 LAST_RUN = "series-last-run"  # the last period that was not skipped
+
+CONFLICTS = PREFIX + ".series-conflicts/"  # these agents ask a person about a name that two series use
+ASKS, MAX_QUESTION = "hawser.asks", 512  # the label that lists an agent as waiting for a person, and its max bytes
 
 Start = Callable[[str, datetime.datetime], object]
 
@@ -61,6 +64,7 @@ class Series:
         self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)  # whole days keep local time
         self._waiting_since: datetime.datetime | None = None  # when this worker began to wait for the owner
         self._seen: tuple[str, datetime.datetime] | None = None  # another workflow that owns the series, and its last period
+        self._checked_until: datetime.datetime | None = None  # this worker's start, or the last period with a reported conflict
 
     @property
     def is_foreign(self) -> bool:
@@ -99,6 +103,9 @@ class Series:
             self._since = until.astimezone(self._since.tzinfo).replace(microsecond=0)
         owner = labels.get(OWNER) or (run.workflow if (run := self._status(hawser, until)) else "")
         is_foreign = self._check_owner(owner, until)
+        self._checked_until = self._checked_until or now
+        if self._checked_until < until <= now + AHEAD and (is_foreign or not self._is_own_period(until, labels)):
+            self._report_conflict(hawser, until, f"workflow {owner!r}" if is_foreign else "another schedule of that workflow")
         if self._waiting_since and now > self._waiting_since + MAX_WAIT:
             self._waiting_since = None
 
@@ -144,6 +151,31 @@ class Series:
         if self._seen != (owner, until):
             self._seen, self._waiting_since = (owner, until), None
         return True
+
+    def _is_own_period(self, until: datetime.datetime, labels: Mapping[str, str]) -> bool:
+        """Report whether the last period that was handled belongs to this schedule, or there was no period yet."""
+        length = str(self._length // SECOND)
+        return bool(until.microsecond) or (labels.get(PERIOD, length) == length and self.period_after(until - SECOND) == until)
+
+    def _report_conflict(self, hawser: Hawser, period: datetime.datetime, rival: str) -> None:
+        """Ask a person, because another series with this name has handled a period while this worker was running.
+
+        A deploy that renames the workflow or changes the schedule looks the same, so starting both runs could repeat a period.
+        """
+        self._checked_until, agent = period, hawser.agent(CONFLICTS + self.name)
+        question = (
+            f"The series {self.name!r} of workflow {self._workflow!r} may lose periods, because {rival} uses the same name. "
+            f"Rename one series, unless a deploy has replaced the other. Then delete the agent {agent.name!r}."
+        )
+        try:
+            with contextlib.suppress(NotFound):
+                if (version := agent.show().version) and ASKS in version.labels:
+                    return
+            log.error("%s", question)
+            label = question.encode(errors="replace")[:MAX_QUESTION].decode(errors="ignore")
+            agent.save({"question": question}, labels={ASKS: label}, overwrite=True)
+        except HawserError as error:  # the series must continue, and the next period repeats the report
+            log.error("cannot report that two series use the name %r: %s", self.name, error)
 
     def _next_period(self, until: datetime.datetime, labels: Mapping[str, str], now: datetime.datetime, *, is_foreign: bool) -> int:
         """Return the number of the first period that needs a run. ``until`` may be a period of another schedule."""
