@@ -195,7 +195,7 @@ class SharedLoop(BaseLoop):
 
     def _dispatch(self, context: contextvars.Context, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
         tenant, began = context.get(current_tenant), time.monotonic()
-        self.call, self.turn = tenant and Call(tenant, context), self.turn + 1
+        self.call, self.turn = Call(tenant, context) if tenant else None, self.turn + 1
         try:
             callback(*args)
         finally:
