@@ -203,7 +203,7 @@ def test_a_retry_after_close_leaves_no_connection(hawser):
 
 
 @pytest.mark.parametrize("is_down", [False, True])
-@pytest.mark.parametrize("kind", ["watch"])
+@pytest.mark.parametrize("kind", ["watch", "stream"])
 def test_close_ends_readers(hawser, agent, kind, is_down):
     agent.save(1)
     with Relay(hawser.url) as relay, Hawser(relay.url if is_down else hawser.url, timeout=3600) as client:

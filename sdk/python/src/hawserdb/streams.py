@@ -9,9 +9,11 @@ import collections
 import datetime
 import http.client
 import json
+import time
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from ._http import Interrupt
 from ._waits import Wait, block
 from ._wake import finite_seconds
 from .errors import HawserError, Invalid, from_problem
@@ -88,6 +90,7 @@ class StreamReader:
         self._events: collections.deque[StreamEvent] = collections.deque()
         self._stream: Stream | None = None
         self._closed = False
+        self._interrupt = Interrupt(time.monotonic)
 
     def __iter__(self) -> Self:
         return self
@@ -102,6 +105,7 @@ class StreamReader:
     def close(self) -> None:
         """Stop reading. Any thread may call this."""
         self._closed = True
+        self._interrupt.abort()
         self._disconnect()
 
     def _disconnect(self) -> None:
@@ -122,9 +126,17 @@ class StreamReader:
 
     async def _connect(self) -> None:
         """Connect with retries. For "now", also read the position from which the reader can resume."""
+        self._agent._db._transport.on_close(self.close)
         while not (self._closed or self._stream):
             query = {"after": self._after} if self._after else {}
-            answer = await self._agent._db._request("GET", "streams/" + self._agent.name, query=query, stream=READ_TIMEOUT)
+            try:
+                answer = await self._agent._db._request(
+                    "GET", "streams/" + self._agent.name, query=query, stream=READ_TIMEOUT, interrupt=self._interrupt
+                )
+            except HawserError:
+                if self._closed:
+                    return
+                raise
             self._stream = answer.stream
             if self._closed or not answer.stream:  # the status 204 means that the position is the end
                 self.close()
