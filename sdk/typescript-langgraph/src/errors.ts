@@ -20,6 +20,26 @@ export class ConcurrentRun extends Error {
 }
 
 /**
+ * Thrown if the arguments of an interrupted run cannot be restored. No node has run, and the thread
+ * is listed as waiting for a person.
+ */
+export class CannotResume extends Error {
+  /** The name of the class. */
+  override readonly name = "CannotResume";
+  /** The reason, without the advice that `message` adds. */
+  readonly detail: string;
+
+  /** @internal */
+  constructor(detail: string, options?: ErrorOptions) {
+    super(
+      `${detail}. Continue the thread with graph.invoke(null, config), and pass a new config with the original arguments`,
+      options,
+    );
+    this.detail = detail;
+  }
+}
+
+/**
  * Thrown if a run or an update continues from a checkpoint that does not exist. Nothing was saved.
  */
 export class CheckpointGone extends Error {

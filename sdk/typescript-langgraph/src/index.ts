@@ -8,7 +8,7 @@
  */
 
 export { aes, type Cipher } from "./aes.js";
-export { CheckpointGone, ConcurrentRun } from "./errors.js";
+export { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
 export type { Graph } from "./run.js";
 export { HawserSaver, type HawserSaverOptions } from "./saver.js";
 export { HawserStore, type HawserStoreOptions } from "./store.js";

@@ -63,6 +63,8 @@ export interface Record {
    * with the checkpoint's id.
    */
   labels: { [label: string]: string };
+  /** The arguments of the last run that has saved or continued a root checkpoint. Release 0.3.0 drops them when it saves. */
+  request?: Value | undefined;
 }
 
 /**
@@ -105,8 +107,12 @@ export function withWrites(record: Record, writes: Write[]): Record {
 }
 
 function isSame(a: Write, b: Write): boolean {
-  const isSameValue = a.value.kind === b.value.kind && Buffer.concat(a.value.pieces).equals(Buffer.concat(b.value.pieces));
-  return isSameValue && a.channel === b.channel && a.path === b.path;
+  return isSameValue(a.value, b.value) && a.channel === b.channel && a.path === b.path;
+}
+
+/** Reports whether two values exist and have the same stored form. */
+export function isSameValue(a: Value | undefined, b: Value | undefined): boolean {
+  return Boolean(a && b && (a === b || (a.kind === b.kind && Buffer.concat(a.pieces).equals(Buffer.concat(b.pieces)))));
 }
 
 type Part = (string | number | number[])[];
@@ -136,6 +142,7 @@ export function pack({ place, record, newest, last }: Unpacked): Uint8Array {
     for (const write of writes) addWrite(write, "past", name);
   }
   for (const write of record.writes) addWrite(write, "write");
+  add(record.request, "request");
   const { id, parent, labels } = record;
   const head = { format: 1, thread: place.thread, ns: place.ns, id, parent, labels, newest, last, parts };
   return Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), ...data]);
@@ -161,6 +168,7 @@ export function unpack(state: Uint8Array): Unpacked {
     const value: Value = { kind: about.pop(), pieces };
     if (what === "checkpoint") record.checkpoint = value;
     else if (what === "metadata") record.metadata = value;
+    else if (what === "request") record.request = value;
     else if (what === "channel") record.channels.set(about[0], { version: about[1], value });
     else if (what === "write") record.writes.push(writeOf(about, value));
     else if (what === "seed") (record.histories.get(about[0]) as History).seed = value;

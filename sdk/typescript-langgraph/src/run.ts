@@ -7,10 +7,14 @@ import { BaseCallbackHandler } from "@langchain/core/callbacks/base";
 import { HawserError } from "hawserdb";
 import type { LeaseTerm, ProcessLease } from "hawserdb/adapter";
 import { labelOf } from "./labels.js";
+import type { Value } from "./record.js";
 import { type Active, type Labels, type Outcome, runningLabels } from "./status.js";
+import type { Takeover } from "./takeover.js";
 import type { ThreadLog } from "./thread-log.js";
 
 const defaultName = "LangGraph"; // the name of a graph that was compiled without one
+const topicTag = "v2:"; // release 0.3.0 does not claim topics with this tag; it would ignore the run's request
+const noLease = "0".repeat(32); // the id of a lease that is never open
 const retryPause = 1000; // ms between attempts to record the end of a run during an outage
 const maxRetries = 25; // max retries to record a run's end; the process's lease stays open for longer than they take
 
@@ -30,20 +34,27 @@ export function compiledOf(graph: Graph): { name?: string | undefined; channels?
   return (graph as { graph?: Graph }).graph ?? graph;
 }
 
-/** Returns the topic of the queue for the crashed threads of a graph. */
-export function topicOf(graph: Graph): string {
+/** Returns the topics of the queues for the crashed threads of a graph: of this release, and of 0.3.0. */
+export function topicsOf(graph: Graph): [string, string] {
   const { name } = compiledOf(graph);
-  return !name || name === defaultName ? "" : labelOf(name);
+  const topic = !name || name === defaultName ? "" : labelOf(name);
+  return [topicTag + topic, topic];
+}
+
+/** Returns the outcome of a run that has thrown an error. */
+export function outcomeOf(error: unknown): Outcome {
+  return (error as Error | undefined)?.name === "GraphDrained" ? "drained" : "failed";
 }
 
 /** A run of a root graph. It keeps a lease in the thread's labels while it is in progress. */
 export class Run implements Active {
   isSuperseded = false;
-  /**
-   * Set if this run resumes a crashed thread. `count` is the number of takeovers at the checkpoint
-   * `at`, including this one.
-   */
-  resumed: { count: number; at: string } | undefined;
+  takeover: Takeover | undefined;
+  stored: Value | undefined;
+  /** The input of a tracked graph. */
+  input: unknown;
+  /** How the run has ended. */
+  outcome: Outcome | undefined;
   /** Called when the run has ended. */
   onEnd: (() => void) | undefined;
   readonly #log: ThreadLog;
@@ -79,7 +90,7 @@ export class Run implements Active {
 
   readonly #onNewTerm = (): void => {
     // Ignore a failure, because the run's next save also updates the labels.
-    if (this.isInDoubt && !this.isSuperseded) this.#log.relabel().catch(() => {});
+    if (this.isInDoubt && !this.isSuperseded) this.#log.relabel({ run: this }).catch(() => {});
   };
 
   get isInDoubt(): boolean {
@@ -91,7 +102,7 @@ export class Run implements Active {
   }
 
   labels(newest: string): Labels {
-    const resumes = this.resumed?.at === newest ? this.resumed.count : 0;
+    const resumes = this.takeover?.checkpoint === newest ? this.takeover.resumes + 1 : 0;
     return runningLabels(this.#prefix, this.#topic, this.#term as LeaseTerm, resumes);
   }
 
@@ -107,14 +118,19 @@ export class Run implements Active {
 
   /** Ends the run. If the thread's labels still have its lease, the outcome replaces that lease. */
   end(outcome: Outcome): Promise<void> {
-    this.#ended ??= this.#end({ status: outcome });
+    const resumes = this.takeover?.checkpoint === this.#log.newest ? this.takeover.resumes : 0;
+    const due = runningLabels(this.#prefix, this.#topic, { lease: noLease }, resumes);
+    this.outcome ??= outcome;
+    this.#ended ??= this.#end(outcome === "drained" ? due : { status: outcome });
     return this.#ended;
   }
 
   async #end(labels: Labels): Promise<void> {
     const { status } = this.#log;
     this.#signal?.removeEventListener("abort", this.#onAbort);
-    if (status.runs.delete(this) && status.lease && !status.active) {
+    // Leave the claim's lease in the labels, so that the thread is due again unless another writer has continued it.
+    const hasYielded = this.takeover && (this.isSuperseded || this.takeover.claim.own.signal.aborted);
+    if (status.runs.delete(this) && !hasYielded && status.lease && !status.active) {
       status.stop = { id: this.#log.newest, labels };
       await this.#replaceLease(labels, maxRetries);
     }
@@ -133,11 +149,8 @@ export class Run implements Active {
   }
 }
 
-/**
- * Starts tracking a run on a thread. `startsWithoutSave` is true if a node of the graph may run
- * before the run saves its first checkpoint.
- */
-export type Begin = (thread: unknown, startsWithoutSave: boolean) => Promise<Run | undefined>;
+/** Starts tracking a run on a thread. */
+export type Begin = (thread: unknown, input: unknown) => Promise<Run | undefined>;
 
 /** Receives the starts and the ends of a graph's runs. */
 export class RunHandler extends BaseCallbackHandler {
@@ -159,7 +172,7 @@ export class RunHandler extends BaseCallbackHandler {
 
   override async handleChainStart(
     _chain: unknown,
-    inputs: { input?: unknown; lg_name?: unknown; resume?: unknown },
+    inputs: { input?: unknown },
     id: string,
     _parent?: string,
     _tags?: string[],
@@ -168,10 +181,10 @@ export class RunHandler extends BaseCallbackHandler {
     const { thread_id: thread, langgraph_node: node, checkpoint_ns: ns } = metadata;
     if (thread === undefined || thread === null || thread === "" || node !== undefined || ns || this.#runs.has(id)) return;
     this.#runs.set(id, undefined);
-    const startsWithoutSave =
-      inputs.lg_name === "Command" ? typeof inputs.resume === "object" : "input" in inputs && inputs.input == null;
+    // LangGraph wraps an input that is not an object.
+    const input = "input" in inputs && inputs.input == null && Object.keys(inputs).length === 1 ? null : inputs;
     try {
-      const run = await this.#begin(thread, startsWithoutSave);
+      const run = await this.#begin(thread, input);
       if (run) run.onEnd = () => this.#runs.delete(id); // LangGraph reports no end for a cancelled stream
       this.#runs.set(id, run);
     } finally {
@@ -184,7 +197,7 @@ export class RunHandler extends BaseCallbackHandler {
     await this.#runs.get(id)?.end("waiting");
   }
 
-  override async handleChainError(_error: unknown, id: string): Promise<void> {
-    await this.#runs.get(id)?.end("failed");
+  override async handleChainError(error: unknown, id: string): Promise<void> {
+    await this.#runs.get(id)?.end(outcomeOf(error));
   }
 }

@@ -25,14 +25,26 @@ import {
 import { type Agent, type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
+import { breakpointsOf, exposeBreakpoints } from "./breakpoints.js";
 import { connect } from "./connection.js";
-import { CheckpointGone, ConcurrentRun } from "./errors.js";
+import { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
+import {
+  breakpointLabel,
+  Execution,
+  isStarting,
+  requestLabel,
+  resumedLabel,
+  scopeOf,
+  takeInput,
+  unapprovedChannel,
+} from "./execution.js";
 import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
 import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
-import { compiledOf, type Graph, Run, RunHandler, topicOf } from "./run.js";
+import { type Codec, configFor, loadRequest, nullTask, resumedKey } from "./request.js";
+import { compiledOf, type Graph, Run, RunHandler, topicsOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
 import { ThreadLog } from "./thread-log.js";
@@ -61,6 +73,11 @@ export interface HawserSaverOptions {
   cipher?: Cipher;
   /** The time in ms for which this process may be dead or stalled before another one resumes its runs. Default: 3000. */
   ttl?: number;
+  /**
+   * Whether checkpoints store a run's `context` for the process that resumes the run. Default:
+   * false, because a context often holds secrets and connections.
+   */
+  storeContext?: boolean;
 }
 
 /**
@@ -77,11 +94,19 @@ export class HawserSaver extends BaseCheckpointSaver {
   readonly #cipher: Cipher | undefined;
   readonly #logs: Recent<ThreadLog>;
   readonly #threads: Threads;
+  readonly #codec: Codec;
   readonly #runs = new Map<string, Run | undefined>(); // the tracked runs, by LangChain's run id
 
   constructor(options: HawserSaverOptions = {}) {
     super(options.serde);
-    const { hawser = new Hawser(), prefix = "langgraph", writers = "any", cipher, ttl = 3000 } = optionsOf(options);
+    const {
+      hawser = new Hawser(),
+      prefix = "langgraph",
+      writers = "any",
+      cipher,
+      ttl = 3000,
+      storeContext = false,
+    } = optionsOf(options);
     if (writers !== "any" && writers !== "one") throw new TypeError(`writers must be "any" or "one", not ${writers}`);
     if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph"');
     if (!(ttl >= 500 && ttl <= 3_600_000)) throw new TypeError(`ttl must be between 500 and 3600000 ms, not ${ttl}`);
@@ -91,7 +116,13 @@ export class HawserSaver extends BaseCheckpointSaver {
     this.#cipher = cipher;
     this.#logs = new Recent((name) => new ThreadLog(hawser.agent(name), locationAt(prefix, name) ?? new ThreadLocation("")));
     const logOf = (name: string) => (locationAt(prefix, name)?.ns === "" ? this.#logs.get(name) : undefined);
-    this.#threads = { hawser, prefix, ttl, lease: ProcessLease.of(hawser, ttl), logOf, load: (value) => this.#load(value) };
+    this.#codec = {
+      dump: async (value) => this.#seal(await this.#dump(value)),
+      load: (value) => this.#load(value),
+      isSecret: () => this.#isSecret,
+      storesContext: storeContext,
+    };
+    this.#threads = { hawser, prefix, ttl, lease: ProcessLease.of(hawser, ttl), logOf, codec: this.#codec };
   }
 
   /**
@@ -114,7 +145,7 @@ export class HawserSaver extends BaseCheckpointSaver {
    */
   track<G extends Graph>(graph: G): G {
     this.#checkGraph(graph);
-    const begin = (thread: unknown, startsWithoutSave: boolean) => this.#begin(thread, topicOf(graph), startsWithoutSave);
+    const begin = (thread: unknown, input: unknown) => this.#begin(thread, topicsOf(graph)[0], input);
     return graph.withConfig({ callbacks: [new RunHandler(this.#runs, begin)] }) as G;
   }
 
@@ -123,15 +154,17 @@ export class HawserSaver extends BaseCheckpointSaver {
     if (!graph || compiledOf(graph).checkpointer !== this) {
       throw new TypeError("the graph must be compiled with this saver as its checkpointer");
     }
+    exposeBreakpoints(compiledOf(graph));
   }
 
-  async #begin(thread: unknown, topic: string, startsWithoutSave: boolean): Promise<Run | undefined> {
+  async #begin(thread: unknown, topic: string, input: unknown): Promise<Run | undefined> {
     const log = await this.#log(new ThreadLocation(idOf(thread, "the thread id")));
-    if (log.takeover && !log.takeover.run) return log.takeover.begin();
+    if (log.takeover?.config && !log.takeover.run && input == null) return log.takeover.begin();
     if (!(await this.#threads.lease.hasQueues())) return undefined;
     const run = new Run(log, this.#prefix, topic);
+    run.input = input;
     try {
-      if ((await run.begin(log.ownersLease || this.#threads.lease)) && startsWithoutSave) await log.relabel(0, "done");
+      await run.begin(log.ownersLease || this.#threads.lease);
     } catch (error) {
       await run.end("failed");
       throw error;
@@ -143,7 +176,8 @@ export class HawserSaver extends BaseCheckpointSaver {
    * Yields the threads whose process died during a tracked run, and ends when none is left. With a
    * graph, it yields only the threads of graphs with that name. No other process gets a thread until
    * the loop continues: `for await (const config of saver.unfinished()) await graph.invoke(null,
-   * config)`. If threads appear to be running, the loop waits a second longer than `ttl`.
+   * config)`. The config is that of the crashed run, and a run with it never passes a breakpoint.
+   * That run throws `CannotResume` if it lacks a value or a context that is not stored. If threads appear to be running, the loop waits a second longer than `ttl`.
    */
   unfinished(graph?: Graph): AsyncGenerator<RunnableConfig> {
     return unfinished(this.#threads, graph);
@@ -153,7 +187,8 @@ export class HawserSaver extends BaseCheckpointSaver {
    * Resumes a graph's threads whenever their process dies during a tracked run, until the signal
    * aborts. Exactly one process resumes each thread. A thread that waits at an interrupt, has
    * finished, has failed or was aborted is not resumed. After three takeovers without a new
-   * checkpoint, a thread is left to a person. Graphs that share a prefix need different names.
+   * checkpoint, a thread is left to a person. So is a thread whose arguments cannot be restored. A
+   * resumed run stops as soon as another writer changes its thread. Graphs that share a prefix need different names.
    */
   async resume(graph: Graph, options: ResumeOptions = {}): Promise<void> {
     this.#checkGraph(graph);
@@ -179,18 +214,27 @@ export class HawserSaver extends BaseCheckpointSaver {
     const place = locationOf(config);
     const id = getCheckpointId(config);
     const log = await this.#log(place);
-    if (!place.ns && "control" in config) {
-      if (log.takeover && !log.takeover.run) await log.takeover.begin();
-      // An untracked run must not inherit the final status of an earlier tracked run.
-      if (!log.status.active) log.status.stop = undefined;
-      const { signal } = config as RunnableConfig;
-      if (signal) [...log.status.runs].some((run) => run.follow(signal));
-    }
+    const starts = isStarting(config);
+    const run = starts && !place.ns ? await runOf(log, config) : undefined;
     const record = await log.read(id);
     if (!record && "control" in config && id && log.newest) throw new CheckpointGone(place, id); // throw only during a graph run, whose config has the key "control"
-    if (!record) return undefined;
-    const found = await this.#tuple(place, record);
-    if (this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
+    const found = record && (await this.#tuple(place, record));
+    if (found && this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
+    const execution = starts && (place.ns ? scopeOf(config, log)?.execution : new Execution(log, run));
+    if (!execution) return found;
+    if (place.ns)
+      await execution.check(log); // the checkpoint may belong to a process that has taken over
+    else await execution.prepare(config, this.#codec, record, found);
+    const scope = execution.enter(config, log);
+    if (!execution.isResumed || !record || !found) return found;
+    const { replay } = execution.request;
+    if (place.ns && replay && !execution.hasSaved(record)) {
+      // Start the subgraph from its memory at that time, as LangGraph does in a run from an old checkpoint.
+      takeInput(config);
+      config.configurable = { ...config.configurable, [followsKey]: false };
+      return (await this.list(config, { before: place.config(replay), limit: 1 }).next()).value;
+    }
+    execution.resume(scope, config, record, found);
     return found;
   }
 
@@ -263,7 +307,8 @@ export class HawserSaver extends BaseCheckpointSaver {
   ): Promise<RunnableConfig> {
     const place = locationOf(config);
     const parent = getCheckpointId(config);
-    const { channel_values: values, ...rest } = checkpoint;
+    const { [unapprovedChannel]: _, ...versions } = checkpoint.channel_versions;
+    const { channel_values: values, ...rest } = { ...checkpoint, channel_versions: versions };
     const isCopy = metadata.source === "fork"; // LangGraph's "fork" copies a checkpoint other than the new checkpoint's parent
     const follows = !isCopy && !config.configurable?.[replaysKey] && (config.configurable?.[followsKey] ?? true);
     const runId = config.metadata?.run_id ?? config.configurable?.run_id;
@@ -276,18 +321,21 @@ export class HawserSaver extends BaseCheckpointSaver {
 
     const log = await this.#log(place);
     if (isMarked && config.signal) unmarkOnAbort(config.signal, log, checkpoint.id);
+    const scope = metadata.source === "update" ? undefined : scopeOf(config, log);
+    const execution = scope?.execution;
+    const stopsAfter = metadata.source === "loop" ? (breakpointsOf(config)?.names("after") ?? []) : [];
+    if (scope?.ns === place.ns) labels[requestLabel] = `${scope.execution.request.id}/${scope.execution.request.turn ?? 0}/`;
+    if (execution?.isResumed) labels[resumedLabel] = "true";
     const saved = log.change(checkpoint.id, async (record) => {
       const isNew = !record?.checkpoint;
-      if (this.#hasOneWriter && follows && log.newest !== parent && log.newest !== checkpoint.id) {
-        throw new ConcurrentRun(place.thread, `has advanced from checkpoint ${parent || "none"} to ${log.newest || "none"}`);
-      }
+      await this.#admit(log, execution, parent, checkpoint.id, follows);
       if (isNew && metadata.source === "input") await this.#admitInput(log);
       const before = await log.find(parent);
       if (isNew && parent && !before && log.newest && !isSelfContained(checkpoint, metadata, newVersions)) {
         throw new CheckpointGone(place, parent);
       }
       const channels: Record["channels"] = new Map();
-      for (const [name, version] of Object.entries(checkpoint.channel_versions)) {
+      for (const [name, version] of Object.entries(versions)) {
         const old = before?.channels.get(name);
         let value = fresh.get(name);
         if (!value && old?.version === version) {
@@ -296,6 +344,15 @@ export class HawserSaver extends BaseCheckpointSaver {
         }
         if (!value && (parent || isCopy) && Object.hasOwn(values, name)) value = this.#dump(values[name]);
         if (value) channels.set(name, { version, value: this.#seal(await value, old?.value) });
+      }
+      if (
+        stopsAfter.length > 0 &&
+        (await this.#nodesBetween(before, checkpoint)).some((name) => stopsAfter.includes(name) || stopsAfter[0] === "*")
+      ) {
+        labels[breakpointLabel] = "after";
+      }
+      for (const key of place.ns && !execution ? [requestLabel, breakpointLabel] : []) {
+        if (before?.labels[key]) labels[key] = before.labels[key]; // a correction does not approve a breakpoint
       }
       const made: Record = {
         id: checkpoint.id,
@@ -306,18 +363,56 @@ export class HawserSaver extends BaseCheckpointSaver {
         writes: record?.writes ?? [],
         histories: historiesOf(before, channels, metadata),
         labels: labelled(labels, record?.labels[asksLabel]),
+        request: place.ns ? undefined : execution?.stored,
       };
-      if (log.status.active && checkpoint.id >= log.newest && !mayHaveWork(checkpoint)) {
-        log.status.stop = { id: checkpoint.id, labels: { status: "done" } };
-      }
+      log.status.onChange(execution?.run);
+      const status = mayHaveWork(checkpoint) ? labels[breakpointLabel] && "waiting" : "done";
+      if (log.status.active && checkpoint.id >= log.newest && status) log.status.stop = { id: checkpoint.id, labels: { status } };
       if (metadata.source === "loop") log.status.advance(parent, checkpoint.id);
       return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
     });
     await saved.catch(async (error) => {
-      if (error instanceof ConcurrentRun) await runEnded(log); // wait for the other run to end, or an immediate retry would be rejected again
+      if (error instanceof ConcurrentRun && !execution?.isResumed) await runEnded(log); // wait for the other run to end, or an immediate retry would be rejected again
       throw error;
     });
     return place.config(checkpoint.id);
+  }
+
+  /** Throws `ConcurrentRun` if a checkpoint would erase the work of a writer that has priority, or would itself be lost. */
+  async #admit(log: ThreadLog, execution: Execution | undefined, parent: string, id: string, follows: boolean): Promise<void> {
+    await execution?.check(log);
+    const hasAdvanced = execution && !log.root ? !execution.advance(id) : follows && log.newest !== parent && log.newest !== id;
+    if (hasAdvanced && execution?.isResumed) execution.giveWay();
+    // The thread continues from the greatest id, and a resumed run may have saved a greater one before it could yield.
+    const isHidden = id < log.newest && log.newest !== parent && (await log.find(log.newest))?.labels[resumedLabel];
+    if (isHidden || (hasAdvanced && this.#hasOneWriter)) {
+      throw new ConcurrentRun(log.place.thread, `has advanced from checkpoint ${parent || "none"} to ${log.newest || "none"}`);
+    }
+  }
+
+  /** Returns the nodes that have run between a checkpoint and its child. */
+  async #nodesBetween(parent: Record | undefined, { versions_seen: seen }: Checkpoint): Promise<string[]> {
+    const old = ((await this.#load(parent?.checkpoint)) as Checkpoint | undefined)?.versions_seen;
+    const triggered = Object.keys(seen).filter((name) =>
+      Object.entries(seen[name] ?? {}).some(([key, at]) => at !== old?.[name]?.[key]),
+    );
+    return [...triggered, ...(await this.#sends(parent))].filter((name) => !name.startsWith("__"));
+  }
+
+  /** Returns the nodes that a `Send` starts after a checkpoint. */
+  async #sends(record: Record | undefined): Promise<string[]> {
+    const commands = record?.writes.filter(({ task, channel }) => task === nullTask && channel === TASKS) ?? [];
+    const values = await Promise.all([record?.channels.get(TASKS), ...commands].map((each) => this.#load(each?.value)));
+    return values.flat(3).flatMap((send) => (send as { node?: string } | undefined)?.node ?? []);
+  }
+
+  /** Reports whether a task is certainly the only one after a checkpoint, so that its interrupt or error ends the run. */
+  async #isOnlyTask(record: Record, path: string): Promise<boolean> {
+    const commands = record.writes.filter(({ task }) => task === nullTask).map(({ channel }) => channel);
+    const names = [...record.channels.keys(), ...commands];
+    const isCalled = path.split("__pregel_").length > 2; // by another task
+    if (!record.checkpoint || isCalled || names.some((name) => name.startsWith("join:"))) return false;
+    return names.filter((name) => name.startsWith("branch:to:")).length + (await this.#sends(record)).length <= 1;
   }
 
   /** Rejects new input while another run is in progress on the thread. */
@@ -337,7 +432,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     for (const value of dumped) value.catch(() => {});
 
     const log = await this.#log(place);
+    const execution = scopeOf(config, log)?.execution;
     await log.change(id, async (record) => {
+      await execution?.check(log);
       if (!record && id <= log.deleted) return undefined; // drop the writes, because saving them would recreate a deleted thread
       // For a delta channel, LangGraph saves a new run's input as a write before it saves a
       // checkpoint. So check for a concurrent run here too.
@@ -346,14 +443,19 @@ export class HawserSaver extends BaseCheckpointSaver {
       const added = writes.map(([channel], i): Write => {
         return { task: taskId, index: WRITES_IDX_MAP[channel] ?? i, channel, path: taskPath, value: values[i] as Value };
       });
-      const after = withWrites(record ?? early(id, await log.find(log.newest)), added);
+      let after = withWrites(record ?? early(id, await log.find(log.newest)), added);
       if (place.ns) return after;
+      log.status.onChange(execution?.run);
+      if (execution?.continues(id, taskId) && after.request !== execution.stored) after = { ...after, request: execution.stored };
       const stop = writes.find(([channel]) => channel === INTERRUPT || channel === ERROR);
-      if (stop && log.status.active && id >= log.newest) {
+      const isHandled = writes.some(([channel]) => channel === "__error_source_node__");
+      if (stop && !isHandled && log.status.active && id >= log.newest && (await this.#isOnlyTask(after, taskPath))) {
         log.status.stop = { id, labels: { status: stop[0] === ERROR ? "failed" : "waiting" } };
       }
       const continues = this.#hasOneWriter ? continuesAfter(added) : undefined;
       const marked = continues === undefined ? after : withMark(after, continues);
+      if (execution && stop?.[0] === INTERRUPT) execution.askedAt = id;
+      else if (execution?.askedAt === id) return marked; // a sibling's answer closes no new question
       return withQuestion(marked, writes, this.#isSecret); // LangGraph also writes the interrupts of subgraphs to the root graph
     });
   }
@@ -365,6 +467,10 @@ export class HawserSaver extends BaseCheckpointSaver {
   override async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {
     const wanted = new Filter(options.filter);
     const end = options.before && getCheckpointId(options.before);
+    if (end && config.configurable?.[replaysKey] && isStarting(config)) {
+      const log = await this.#log(locationOf(config)); // a subgraph starts in a run from an old checkpoint
+      scopeOf(config, log)?.execution.enter(config, log);
+    }
     let rest = options.limit ?? Number.POSITIVE_INFINITY;
     const lists: AsyncGenerator<Found, undefined>[] = [];
     const given = new ThreadLocation(String(config.configurable?.thread_id ?? ""), config.configurable?.checkpoint_ns ?? "");
@@ -459,7 +565,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   /**
    * Yields the threads whose questions were answered in the console, until the signal aborts.
    * Threads that already have an answer come first. The answer is stored in the thread, where the
-   * graph finds it. Resume the threads from one process: `for await (const config of
+   * graph finds it. The config is that of the run that has asked, as in `unfinished`. Resume the threads from one process: `for await (const config of
    * saver.answered()) await graph.invoke(null, config)`.
    */
   async *answered({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<RunnableConfig> {
@@ -480,9 +586,13 @@ export class HawserSaver extends BaseCheckpointSaver {
       const { version } = await agent.show();
       const place = locationAt(this.#prefix, name);
       if (!version?.labels[answeredLabel] || !place || place.ns) return;
-      yield { configurable: { thread_id: place.resolve(unpack(await agent.load<Uint8Array>()).place).thread } };
+      const log = new ThreadLog(agent, place);
+      const record = await log.read("");
+      const request = record && (await loadRequest(this.#codec, record).catch((error: CannotResume) => error));
+      if (request instanceof CannotResume) await log.decline(version.version, request);
+      else if (request) yield configFor(request, log.place.thread);
     } catch (error) {
-      if (!hasCode(error, "not_found")) throw error; // the thread was deleted
+      if (!hasCode(error, "not_found", "busy")) throw error; // the thread was deleted, or its owner continues it
     }
   }
 
@@ -572,6 +682,23 @@ export class HawserSaver extends BaseCheckpointSaver {
   }
 }
 
+/** Returns the run that reads its first checkpoint with a config, if its graph is tracked or a takeover resumes it. */
+async function runOf(log: ThreadLog, config: RunnableConfig): Promise<Run | undefined> {
+  const { takeover, status } = log;
+  const follows = (run: Run) => !config.signal || run.follow(config.signal);
+  const isMarked = config.configurable?.[resumedKey] !== undefined;
+  const runs = [...status.runs] as Run[];
+  const isLikely = (run: Run) => Boolean(run.takeover) === isMarked;
+  const tracked = runs.filter(isLikely).find(follows) ?? runs.find(follows);
+  // An untracked run must not inherit the final status of an earlier tracked run.
+  if (!status.active) status.stop = undefined;
+  if (tracked || !takeover?.config || takeover.run) return tracked;
+  takeover.control = (config as { control?: object }).control;
+  const run = await takeover.begin();
+  follows(run);
+  return run;
+}
+
 /** Defines a property whose value is computed on first access. */
 function defineLazy(object: { [name: string]: unknown }, name: string, read: () => unknown): void {
   const set = (value: unknown) => {
@@ -587,8 +714,8 @@ function defineLazy(object: { [name: string]: unknown }, name: string, read: () 
  * versions stay small.
  */
 function early(id: string, newest: Record | undefined): Record {
-  const { channels = new Map(), histories = new Map(), metadata } = newest ?? {};
-  return { id, parent: "", metadata, channels, writes: [], histories, labels: {} };
+  const { channels = new Map(), histories = new Map(), metadata, request } = newest ?? {};
+  return { id, parent: "", metadata, channels, writes: [], histories, labels: {}, request };
 }
 
 /**

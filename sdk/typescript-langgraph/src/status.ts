@@ -7,15 +7,18 @@
 // If the lease ends first, the cluster makes the thread due.
 
 import type { LeaseTerm } from "hawserdb/adapter";
+import { isSameValue, type Value } from "./record.js";
 
 export const leaseLabel = "hawser.lease";
 export const crashedLabel = "hawser.crashed"; // the number of crashes after which the thread is no longer resumed
+export const declinedLabel = "hawser.declined"; // beside `crashedLabel`: the reason for which the run's arguments cannot be restored
+export const unsavedLabel = "unsaved"; // beside `leaseLabel`: the newest checkpoint belongs to another request than the run in progress
 export const resumesLabel = "resumes"; // the number of takeovers since the newest checkpoint
 
 export type Labels = { [label: string]: string };
 
-/** How a run has ended. */
-export type Outcome = "done" | "waiting" | "failed" | "cancelled";
+/** How a run has ended. A drained run gets no status, because its thread is due at once. */
+export type Outcome = "done" | "waiting" | "failed" | "cancelled" | "drained";
 
 /** The parts of a run in progress that determine the status labels of its thread. */
 export interface Active {
@@ -23,6 +26,10 @@ export interface Active {
   readonly isInDoubt: boolean;
   /** Whether another process has saved the thread after the run lost its lease. */
   isSuperseded: boolean;
+  /** Set if the run resumes a crashed thread. Such a run yields to every other writer. */
+  readonly takeover: object | undefined;
+  /** The run's serialized request. */
+  readonly stored: Value | undefined;
   /** Returns the labels of a version in which `newest` is the newest checkpoint. */
   labels(newest: string): Labels;
   /** Records that no other process has taken over the thread so far. */
@@ -60,20 +67,16 @@ export class ThreadStatus {
     return this.runs.size > 0 && !this.active;
   }
 
-  /** Whether a run has lost its lease since its last save. */
-  get isInDoubt(): boolean {
-    return [...this.runs].some((run) => run.isInDoubt);
-  }
-
   /**
    * Returns the status labels for the thread's next version. `newest` is the id of the newest
-   * checkpoint in that version.
+   * checkpoint in that version, and `request` is that checkpoint's request.
    */
-  labels(newest: string): Labels {
+  labels(newest: string, request: Value | undefined): Labels {
     if (this.stop?.id === newest) return this.stop.labels;
     const labels = this.active?.labels(newest) ?? {};
     this.lease = labels[leaseLabel] ?? this.lease;
-    return labels;
+    const isSaved = !this.active || [...this.runs].some(({ stored }) => isSameValue(stored, request));
+    return isSaved ? labels : { ...labels, [unsavedLabel]: "true" };
   }
 
   /**
@@ -98,7 +101,12 @@ export class ThreadStatus {
    * now counts as taken over by that process.
    */
   onForeignSave(): void {
-    for (const run of this.runs) run.isSuperseded ||= run.isInDoubt;
+    for (const run of this.runs) run.isSuperseded ||= run.isInDoubt || run.takeover !== undefined;
+  }
+
+  /** Records a change by a run of this process, or by `updateState`. */
+  onChange(writer: Active | undefined): void {
+    for (const run of this.runs) run.isSuperseded ||= run.takeover !== undefined && run !== writer;
   }
 }
 

@@ -7,10 +7,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
 import { claimTopics, type DueClaim, leaseOf, mayClaimLater, type ProcessLease } from "hawserdb/adapter";
-import { ConcurrentRun } from "./errors.js";
+import { CannotResume, ConcurrentRun } from "./errors.js";
 import { contentType, type Value } from "./record.js";
-import { compiledOf, type Graph, Run, topicOf } from "./run.js";
-import { crashedLabel, leaseLabel, type Outcome, resumesLabel } from "./status.js";
+import { type Codec, configFor, loadRequest } from "./request.js";
+import { compiledOf, type Graph, outcomeOf, Run, topicsOf } from "./run.js";
+import { crashedLabel, leaseLabel, type Outcome, resumesLabel, unsavedLabel } from "./status.js";
 import type { ThreadLog } from "./thread-log.js";
 
 const maxResumes = 3; // takeovers at one checkpoint after which a thread is no longer resumed
@@ -18,8 +19,6 @@ const maxTopics = 64; // max queue topics that one claim request names
 const retry = 5000; // ms after which a thread is offered again that this process could not resume
 const longPoll = 20_000;
 const pause = 1000; // ms before a failed claim call is repeated
-// LangGraph adds these keys to a checkpoint's metadata. Most other keys come from the config of the run.
-const ownKeys = ["source", "step", "parents", "writes", "run_id", "counters_since_delta_snapshot"];
 
 /** The parts of a saver that takeovers use. */
 export interface Threads {
@@ -29,7 +28,7 @@ export interface Threads {
   lease: ProcessLease;
   /** Returns the log of the thread that an agent stores, or `undefined` for any other agent. */
   logOf(name: string): ThreadLog | undefined;
-  load(value: Value | undefined): Promise<unknown>;
+  codec: Codec;
 }
 
 /** Options for `HawserSaver.resume`. */
@@ -38,7 +37,7 @@ export interface ResumeOptions {
   signal?: AbortSignal;
   /** The max number of threads that are resumed at once. Default: 8. */
   concurrency?: number;
-  /** Resumes the thread of a config. Default: `graph.invoke(null, { ...config, durability: "sync" })`. */
+  /** Resumes the thread of a config, and can add the `context` and the values that are not stored. Default: `graph.invoke(null, config)`. */
   run?: (config: RunnableConfig) => Promise<unknown>;
 }
 
@@ -53,7 +52,12 @@ export class Takeover {
   channels: string[] = [];
   /** The run that resumes the thread, once it has started. */
   run: Run | undefined;
+  /** The checkpoint at which the run resumes. */
+  checkpoint = "";
+  /** The control of the run. It shows a drain of an untracked graph, which reports no errors to the saver. */
+  control: { drainRequested?: boolean } | undefined;
   readonly #threads: Threads;
+  #request: Value | undefined;
   #log: ThreadLog | undefined; // set between `open` and `detach`
 
   constructor(threads: Threads, claim: DueClaim) {
@@ -76,15 +80,22 @@ export class Takeover {
     const record = await log.read("");
     if (own.head !== version.version) return;
     if (!record || this.resumes >= maxResumes) {
-      log.status.stop = { id: log.newest, labels: record ? { [crashedLabel]: String(this.resumes + 1) } : { status: "failed" } };
-      if ((await log.relabel(version.version)) && record) {
+      const labels = record ? { [crashedLabel]: String(this.resumes + 1) } : { status: "failed" };
+      if ((await log.giveUp(version.version, labels)) && record) {
         console.error(`hawserdb: ${own.name} is no longer resumed: its process died ${this.resumes + 1} times at one step`);
       }
       return;
     }
-    const stored = Object.entries((await this.#threads.load(record.metadata)) as object);
-    const given = Object.fromEntries(stored.filter(([key]) => !ownKeys.includes(key)));
-    this.config = { configurable: { ...given, thread_id: log.place.thread }, signal: own.signal };
+    try {
+      if (version.labels[unsavedLabel])
+        throw new CannotResume("the newest checkpoint does not contain the input of the crashed run");
+      this.config = { ...configFor(await loadRequest(this.#threads.codec, record), log.place.thread), signal: own.signal };
+    } catch (error) {
+      if (!(error instanceof CannotResume)) throw error;
+      return log.decline(version.version, error);
+    }
+    this.checkpoint = record.id;
+    this.#request = record.request;
     this.channels = [...record.channels.keys()].filter((name) => name.startsWith("branch:to:"));
   }
 
@@ -96,11 +107,13 @@ export class Takeover {
     const log = this.#log as ThreadLog;
     const { own, version } = this.claim;
     const run = new Run(log, this.#threads.prefix, version.labels["hawser.topic"] ?? "");
-    run.resumed = { count: this.resumes + 1, at: log.newest };
+    run.takeover = this;
+    run.stored = this.#request;
     this.run = run;
     await run.begin(leaseOf(own));
-    if (!(await log.relabel(version.version))) throw new ConcurrentRun(log.place.thread, "was continued by another process");
-    return run;
+    if (await log.relabel({ at: version.version })) return run;
+    run.isSuperseded = true;
+    throw new ConcurrentRun(log.place.thread, "was continued by another writer");
   }
 
   /**
@@ -110,7 +123,7 @@ export class Takeover {
   async detach(outcome: Outcome = "waiting"): Promise<void> {
     const log = this.#log;
     this.#log = undefined;
-    await this.run?.end(outcome);
+    await this.run?.end(outcome !== "failed" && this.control?.drainRequested ? "drained" : outcome);
     await log?.takeOver(undefined);
   }
 
@@ -121,7 +134,7 @@ export class Takeover {
   }
 }
 
-/** Yields the configs of crashed threads until none is due. Without a graph, it selects all topics. */
+/** Yields the configs of crashed threads until none is due or a run is drained. Without a graph, it selects all topics. */
 export async function* unfinished(threads: Threads, graph: Graph | undefined): AsyncGenerator<RunnableConfig> {
   const { hawser, prefix, ttl } = threads;
   if (!(await threads.lease.hasQueues())) {
@@ -130,7 +143,7 @@ export async function* unfinished(threads: Threads, graph: Graph | undefined): A
   }
   const answer = await hawser.call("GET", "queues", { query: { prefix } });
   const all = (answer.json() as { queues: { prefix: string; topic: string; running: number }[] }).queues;
-  const queues = all.filter((queue) => queue.prefix === prefix && (!graph || queue.topic === topicOf(graph)));
+  const queues = all.filter((queue) => queue.prefix === prefix && (!graph || topicsOf(graph).includes(queue.topic)));
   // A thread counts as running until the lease of its dead process has expired.
   const end = performance.now() + (queues.some(({ running }) => running > 0) ? ttl + 1000 : 0);
   const held = new Set<Takeover>(); // keeps the claims of skipped threads, which would otherwise be due again at once
@@ -149,6 +162,7 @@ export async function* unfinished(threads: Threads, graph: Graph | undefined): A
       if (takeover.config) yield takeover.config;
       if (takeover.run && held.delete(takeover)) await takeover.close();
       else await takeover.detach();
+      if (takeover.run?.outcome === "drained") return;
     }
   } finally {
     await Promise.all([...held].map((takeover) => takeover.close("cancelled")));
@@ -158,7 +172,7 @@ export async function* unfinished(threads: Threads, graph: Graph | undefined): A
 /** Resumes the crashed threads of a graph until the signal aborts. */
 export async function resume(threads: Threads, graph: Graph, options: ResumeOptions): Promise<void> {
   if (options instanceof AbortSignal) throw new TypeError("pass the signal as an option: resume(graph, { signal })");
-  const { signal, concurrency = 8, run = (config) => graph.invoke(null, { ...config, durability: "sync" }) } = options;
+  const { signal, concurrency = 8, run = (config) => graph.invoke(null, config) } = options;
   if (!Number.isInteger(concurrency) || concurrency < 1) {
     throw new TypeError(`concurrency must be a whole number of at least 1, not ${concurrency}`);
   }
@@ -167,12 +181,14 @@ export async function resume(threads: Threads, graph: Graph, options: ResumeOpti
   const running = new Set<Promise<void>>();
   let alone = Promise.resolve();
   let isWarned = false;
+  let pausedUntil = 0; // after a drain, this process leaves the due threads to other processes until this time
+  const isStopping = () => signal?.aborted || performance.now() < pausedUntil;
 
   async function takeOver(takeover: Takeover): Promise<void> {
     const { own, failures } = takeover.claim;
     let outcome: Outcome = "waiting";
     try {
-      if (!signal?.aborted) await takeover.open();
+      if (!isStopping()) await takeover.open();
       const { channels } = compiledOf(graph);
       const unknown = channels && takeover.channels.find((name) => !(name in channels));
       if (unknown && failures === 0) {
@@ -185,18 +201,22 @@ export async function resume(threads: Threads, graph: Graph, options: ResumeOpti
         }
       }
     } catch (error) {
-      outcome = "failed";
-      if (!own.signal.aborted) console.warn(`hawserdb: resuming ${own.name} has failed:`, error);
+      outcome = outcomeOf(error);
+      if (outcome === "drained") pausedUntil = performance.now() + retry;
+      const isExpected =
+        outcome === "drained" || error instanceof CannotResume || takeover.run?.isSuperseded || own.signal.aborted;
+      if (!isExpected) console.warn(`hawserdb: resuming ${own.name} has failed:`, error);
     }
-    await takeover.close(outcome, signal?.aborted ? undefined : retry);
+    await takeover.close(outcome, isStopping() ? undefined : retry);
   }
 
   try {
     while (!signal?.aborted) {
       if (running.size >= concurrency) await Promise.race(running);
       try {
+        if (isStopping()) await sleep(Math.max(pausedUntil - performance.now(), 0), undefined, signal && { signal });
         const count = concurrency - running.size;
-        for (const claim of await claimTopics(hawser, { prefix, topics: [topicOf(graph)], count, ttl, wait: longPoll, signal })) {
+        for (const claim of await claimTopics(hawser, { prefix, topics: topicsOf(graph), count, ttl, wait: longPoll, signal })) {
           const takeover = new Takeover(threads, claim);
           // Threads that were taken over before are resumed one at a time. Otherwise a thread that
           // kills its process would use up the limited takeovers of the threads that run beside it.

@@ -5,17 +5,18 @@
 
 import { type Agent, type ClaimOptions, hasCode, type Owned, type Version } from "hawserdb";
 import { checkOwner, leaseOf, patiently, Remembered } from "hawserdb/adapter";
-import { ConcurrentRun } from "./errors.js";
+import type { CannotResume } from "./errors.js";
 import { maxConflicts } from "./limits.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
 import type { ThreadLocation } from "./location.js";
 import { asksLabel, labelled } from "./questions.js";
-import { contentType, pack, type Record, type Unpacked, unpack } from "./record.js";
+import { contentType, pack, type Record, type Unpacked, unpack, type Value } from "./record.js";
 import { withMark } from "./running.js";
-import { type Labels, leaseLabel, ThreadStatus } from "./status.js";
+import { type Active, crashedLabel, declinedLabel, type Labels, leaseLabel, ThreadStatus } from "./status.js";
 import type { Takeover } from "./takeover.js";
 
 const maxCached = 4; // records that are cached per thread
+const maxReason = 170; // characters of a reason that always fit into a label
 const maxRemoved = 512; // max versions that one call removes
 
 /**
@@ -23,6 +24,18 @@ const maxRemoved = 512; // max versions that one call removes
  * conflict with another process. `undefined` means that the record does not exist.
  */
 export type Apply = (record: Record | undefined, log: ThreadLog) => Promise<Record | undefined>;
+
+/** The conditions and the content of a save by `relabel`. */
+interface Relabel {
+  /** The number that the newest version must have. */
+  at?: number;
+  /** A status that the newest version must not have. */
+  unless?: string;
+  /** A run that must still be in progress. Otherwise the thread may belong to a takeover. */
+  run?: Active;
+  /** Replaces the checkpoint's request. */
+  request?: Value | undefined;
+}
 
 interface Change {
   id: string;
@@ -75,6 +88,11 @@ export class ThreadLog extends Remembered {
     return this.#agent !== this.#unclaimed && !this.takeover;
   }
 
+  /** The number of the newest version that this object knows. */
+  get head(): number {
+    return this.#agent.head;
+  }
+
   /** The lease under which this object owns its agent, or "". */
   get ownersLease(): string {
     return this.isOwned ? leaseOf(this.#agent as Owned) : "";
@@ -93,22 +111,46 @@ export class ThreadLog extends Remembered {
 
   /**
    * Saves the newest checkpoint again with the current status labels, and reports whether it was
-   * saved. Nothing is saved if another process saves first, if `at` is neither 0 nor the number of
-   * the newest version, or if the newest version has the status `unless`.
+   * saved. Nothing is saved if another process saves first, or if a condition fails.
    */
-  relabel(at = 0, unless?: string): Promise<boolean> {
+  relabel({ at, unless, run, request }: Relabel): Promise<boolean> {
     return this.inTurn(async () => {
-      if (unless && (await this.#newestLabels()).status === unless) return false;
+      const { newest } = this;
+      if (unless && (await this.newestLabels()).status === unless) return false;
       await this.#refresh();
-      return (at === 0 || at === this.#agent.head) && this.#relabel();
+      if ((run && (run.isSuperseded || !this.status.runs.has(run))) || (request && newest !== this.newest)) return false;
+      return (at === undefined || at === this.head) && this.#relabel(request);
     });
   }
 
-  async #relabel(): Promise<boolean> {
+  /** Replaces the status with `labels`, unless the thread has changed since version `at`. It reports whether it has saved. */
+  giveUp(at: number, labels: Labels): Promise<boolean> {
+    return this.inTurn(async () => {
+      let isSaved = false;
+      await this.#asOwner(async () => {
+        await this.#refresh();
+        if (at !== this.head) return;
+        this.status.stop = { id: this.newest, labels };
+        isSaved = await this.#relabel().finally(() => {
+          this.status.stop = undefined;
+        });
+      });
+      return isSaved;
+    });
+  }
+
+  /** Lists the thread as waiting for a person, unless it has changed since version `at`. */
+  async decline(at: number, error: CannotResume): Promise<void> {
+    if (await this.giveUp(at, { [crashedLabel]: "1", [declinedLabel]: error.detail.slice(0, maxReason).toWellFormed() })) {
+      console.error(`hawserdb: ${this.#agent.name} is not resumed: ${error.message}`);
+    }
+  }
+
+  async #relabel(request?: Value): Promise<boolean> {
     const record = await this.find(this.newest || this.#last);
     if (!record || this.status.isSuperseded) return false;
     try {
-      await this.#save(record);
+      await this.#save(request ? { ...record, request } : record);
       return true;
     } catch (error) {
       this.#isKnown = false;
@@ -125,34 +167,19 @@ export class ThreadLog extends Remembered {
     return this.inTurn(async () => {
       if (!this.status.lease) return;
       await this.#refresh();
-      if ((await this.#newestLabels())[leaseLabel] !== this.status.lease || this.status.active) return;
+      if ((await this.newestLabels())[leaseLabel] !== this.status.lease || this.status.active) return;
       this.status.stop = { id: this.newest, labels };
       await this.#relabel();
     });
   }
 
-  async #newestLabels(): Promise<Labels> {
+  /** Returns the labels of the newest version. */
+  async newestLabels(): Promise<Labels> {
     try {
       return (await this.#agent.show()).version?.labels ?? {};
     } catch (error) {
       if (hasCode(error, "not_found")) return {};
       throw error;
-    }
-  }
-
-  /**
-   * Throws if another process owns or has taken over the thread, with the error that a write would
-   * get.
-   */
-  async #checkOwner(): Promise<void> {
-    if (this.status.isInDoubt) await this.inTurn(() => this.#refresh());
-    this.#checkSuperseded();
-    await checkOwner(this.#agent);
-  }
-
-  #checkSuperseded(): void {
-    if (this.status.isSuperseded) {
-      throw new ConcurrentRun(this.place.thread, "was continued by another process after this process lost its lease");
     }
   }
 
@@ -195,7 +222,7 @@ export class ThreadLog extends Remembered {
         }
       }
       if (!record || record === before) return;
-      if (this.root) await this.root.#checkOwner();
+      if (this.root) await checkOwner(this.root.#agent);
       try {
         return await this.#save(record);
       } catch (error) {
@@ -222,7 +249,6 @@ export class ThreadLog extends Remembered {
   }
 
   async #save(record: Record): Promise<void> {
-    this.#checkSuperseded();
     const last = greater(this.#last, record.id);
     const newest = record.checkpoint ? greater(this.newest, record.id) : this.newest;
     const state = pack({ place: this.place, record, newest, last });
@@ -230,7 +256,7 @@ export class ThreadLog extends Remembered {
     // version needs that label even if it stores an old checkpoint that received a late write.
     const current = record.id >= newest ? record : await this.find(newest);
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
-    const status = this.status.labels(newest);
+    const status = this.status.labels(newest, current?.request);
     await this.#agent.save(state, { contentType, labels: { ...labels, ...status } });
     this.status.onSaved(status);
     this.#remember(record);

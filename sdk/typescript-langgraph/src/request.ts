@@ -1,0 +1,196 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The arguments of a run, which its checkpoints store for the process that resumes it. Python uses
+// the same format.
+
+import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { RunnableConfig } from "@langchain/core/runnables";
+import { type CheckpointPendingWrite, ERROR, INTERRUPT, RESUME } from "@langchain/langgraph-checkpoint";
+import { breakpointsOf, type Side, sides } from "./breakpoints.js";
+import { CannotResume } from "./errors.js";
+import type { Record, Value } from "./record.js";
+
+/** The key in the config of a resumed run that holds the id of its request. */
+export const resumedKey = "__hawser_request";
+/** The task of the writes of a `Command`. */
+export const nullTask = "00000000-0000-0000-0000-000000000000";
+
+const sections = ["configurable", "metadata"] as const;
+const options = { recursion_limit: "recursionLimit", max_concurrency: "maxConcurrency", run_name: "runName" } as const;
+const internal = /^(__pregel_|__hawser_|(checkpoint_(id|ns|map)|langgraph_(step|node|triggers|path|checkpoint_ns))$)/;
+const secret = /^__|key|token|secret|password|auth|credential|cookie/i; // includes LangGraph's words for traces
+const maxDepth = 16; // of nested arrays and objects
+
+type Fields = { [key: string]: unknown };
+
+/** The config of a run, with the options that LangGraph adds to LangChain's. */
+export type RunConfig = RunnableConfig & { context?: unknown; durability?: string; checkpointDuring?: boolean };
+
+/** Converts between values and their stored form. */
+export interface Codec {
+  dump(value: unknown): Promise<Value>;
+  load(value: Value | undefined): Promise<unknown>;
+  /** Whether a thread's contents must be hidden from nodes. */
+  isSecret(): boolean;
+  /** Whether requests include the run's context. */
+  storesContext: boolean;
+}
+
+/** The arguments of one call of `invoke` or `stream`. A takeover keeps the request of the run that it resumes. */
+export interface Request {
+  id: string;
+  /** The number of answers from the console with which the request has continued. */
+  turn?: number;
+  config?: Fields & { configurable?: Fields; metadata?: Fields; tags?: string[] };
+  durability?: string;
+  /** The nodes before and after which the run stops. "*" stands for all nodes. */
+  breakpoints?: { [side in Side]?: string[] };
+  /** The sides on which the call has replaced the compiled breakpoints. */
+  overrides?: Side[];
+  /** The answers that the run has received, by the ids of their interrupts. */
+  answers?: Fields;
+  context?: unknown;
+  /** Set if the run had a context, even if that context is not stored. It is the name of a Python class. */
+  context_type?: string;
+  /** The keys of `configurable` and `metadata` whose values are not stored. */
+  omitted?: { configurable?: string[]; metadata?: string[] };
+  /** If the run started at an explicit checkpoint, the id before which its subgraphs look up their memory. */
+  replay?: string;
+}
+
+/** Returns the request of a starting run. */
+export async function requestOf(given: RunConfig, codec: Codec): Promise<Request> {
+  const config: NonNullable<Request["config"]> = {};
+  const request: Request = { id: randomBytes(6).toString("hex"), config };
+  for (const [name, option] of Object.entries(options)) if (given[option]) config[name] = given[option];
+  for (const section of sections) {
+    for (const [key, value] of Object.entries(given[section] ?? {})) {
+      if (value === undefined || internal.test(key) || (section === "metadata" && key === "thread_id")) continue;
+      const isPlain = !key.startsWith("__") && isData(value, maxDepth, secret.test(key));
+      if (isPlain && (typeof value !== "object" || (await survives(codec, value)))) {
+        config[section] = { ...config[section], [key]: value };
+      } else if (key !== "thread_id") {
+        request.omitted = { ...request.omitted, [section]: [...(request.omitted?.[section] ?? []), key] };
+      }
+    }
+  }
+  const breakpoints = breakpointsOf(given);
+  const tags = given.tags?.filter((tag) => !breakpoints?.graphTags.includes(tag));
+  if (tags?.length) config.tags = tags;
+  const durability = given.durability ?? (given.checkpointDuring === false ? "exit" : undefined);
+  if (durability) request.durability = durability;
+  for (const side of sides) {
+    const names = breakpoints?.names(side);
+    if (names?.length) request.breakpoints = { ...request.breakpoints, [side]: names };
+    if (breakpoints?.overrides.includes(side)) request.overrides = [...(request.overrides ?? []), side];
+  }
+  if (given.context != null) {
+    request.context_type = "dict";
+    if (codec.storesContext && (await survives(codec, given.context))) request.context = given.context;
+  }
+  return request;
+}
+
+/** Returns the request of a checkpoint, or throws `CannotResume`. */
+export async function loadRequest(codec: Codec, record: Record): Promise<Request> {
+  if (!record.request)
+    throw new CannotResume("the run's arguments are unknown, because the saver was of release 0.3.0 or earlier");
+  try {
+    return (await codec.load(record.request)) as Request;
+  } catch (cause) {
+    throw new CannotResume("this process cannot decode the run's arguments", { cause });
+  }
+}
+
+/** Returns the config that resumes a request on a thread. */
+export function configFor(request: Request, thread: string): RunnableConfig {
+  const { configurable = {}, metadata, tags } = request.config ?? {};
+  // A fork has another id. Otherwise a number stays a number.
+  const threadId = String(configurable.thread_id) === thread ? configurable.thread_id : thread;
+  const config: Fields = { metadata, tags, durability: request.durability, context: request.context };
+  config.configurable = { ...configurable, thread_id: threadId, [resumedKey]: request.id };
+  for (const [name, option] of Object.entries(options)) config[option] = request.config?.[name];
+  for (const side of request.overrides ?? []) {
+    const names = request.breakpoints?.[side] ?? [];
+    config[side === "before" ? "interruptBefore" : "interruptAfter"] = names.includes("*") ? "*" : names;
+  }
+  return Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined));
+}
+
+/** Gives a request's arguments to a starting run, or throws `CannotResume`. The run's own values and context have priority. */
+export function restore(request: Request, config: RunConfig, isSecret: boolean): void {
+  for (const section of sections) {
+    const key = request.omitted?.[section]?.find((key) => config[section]?.[key] === undefined);
+    if (key !== undefined) {
+      const name = isSecret ? "a key" : JSON.stringify(key.slice(0, 100));
+      throw new CannotResume(`the value of ${name} in ${section} is not stored, because it is an object or may be a secret`);
+    }
+  }
+  if (request.context_type && config.context == null) {
+    if (request.context === undefined) throw new CannotResume("the run had a context, which is not stored");
+    config.context = request.context;
+  }
+  const breakpoints = breakpointsOf(config);
+  for (const side of sides) {
+    const names = request.breakpoints?.[side] ?? [];
+    if (breakpoints) breakpoints.add(side, names);
+    else if (request.overrides?.includes(side) && config.configurable?.[resumedKey] === undefined) {
+      throw new CannotResume("the run had breakpoints, and the resumed run has neither its config nor a tracked graph");
+    }
+  }
+  for (const section of sections) config[section] = { ...request.config?.[section], ...config[section] };
+  for (const [name, option] of Object.entries(options)) {
+    if (request.config?.[name] !== undefined) Object.assign(config, { [option]: request.config[name] });
+  }
+}
+
+/** Reports whether LangGraph reads the `resume` of a `Command` as a map from the ids of interrupts to answers. */
+export function isById(answer: unknown): answer is Fields {
+  const keys = answer && typeof answer === "object" ? Object.keys(answer) : [];
+  return keys.length > 0 && keys.every((key) => /^[0-9a-f]{32}$/.test(key));
+}
+
+/** Returns the answers in the `resume` of a `Command` by id, or by default the answer in `writes`. */
+export function answersOf(given: unknown, writes: CheckpointPendingWrite[]): Fields {
+  if (isById(given)) return given;
+  const answer = given ?? writes.find(([task, channel]) => task === nullTask && channel === RESUME)?.[2];
+  const [id, ...others] = new Set(questions(writes).map(({ id }) => id));
+  return id && others.length === 0 && answer != null ? { [id]: answer } : {};
+}
+
+/** Returns a request's answers to the questions that are still open in the writes of a checkpoint. */
+export function unusedAnswers({ answers = {} }: Request, writes: CheckpointPendingWrite[]): Fields {
+  const written = (task: string, channel: string) => writes.find((write) => write[0] === task && write[1] === channel)?.[2];
+  const open = questions(writes).filter(({ task, id }) => {
+    const isUsed = written(task, ERROR) && isDeepStrictEqual([written(task, RESUME)].flat().at(-1), answers[id]);
+    return id in answers && !isUsed;
+  });
+  return Object.fromEntries(open.map(({ id }) => [id, answers[id]]));
+}
+
+/** Returns the task and the id of each interrupt whose task has not finished. */
+function questions(writes: CheckpointPendingWrite[]): { task: string; id: string }[] {
+  const outputs = writes.filter(([, channel]) => channel !== INTERRUPT && channel !== RESUME && !channel.startsWith("__error"));
+  const finished = new Set(outputs.map(([task]) => task));
+  const asked = writes.filter(([task, channel]) => channel === INTERRUPT && !finished.has(task));
+  return asked.flatMap(([task, , value]) => [value].flat().map((each) => ({ task, id: (each as { id?: string })?.id ?? "" })));
+}
+
+/** Reports whether a value is plain data, with no string below a key that suggests a secret. */
+function isData(value: unknown, depth: number, isSecret: boolean): boolean {
+  if (typeof value === "string") return !isSecret;
+  if (value == null || typeof value === "boolean" || Number.isFinite(value)) return true;
+  if (depth === 0 || !(Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype)) return false;
+  return Object.entries(value).every(([key, item]) => isData(item, depth - 1, isSecret || secret.test(key)));
+}
+
+/** Reports whether the serializer restores a value unchanged. */
+async function survives(codec: Codec, value: unknown): Promise<boolean> {
+  try {
+    return isDeepStrictEqual(await codec.load(await codec.dump(value)), value);
+  } catch {
+    return false;
+  }
+}
