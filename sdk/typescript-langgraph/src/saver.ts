@@ -42,7 +42,7 @@ import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
 import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
-import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
+import { type History, type Record, type Value, type Write, withWrites } from "./record.js";
 import { type Codec, configFor, loadRequest, nullTask, resumedKey } from "./request.js";
 import { compiledOf, type Graph, Run, RunHandler, topicsOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";

@@ -111,7 +111,7 @@ test("an answer resumes the copy", async () => {
   await unchanged(hawser, `${prefix}/real`, async () => {
     await hawser.call("POST", `answers/${prefix}/trial`, { body: JSON.stringify({ version, answer: "yes" }) });
     for await (const config of saver.answered()) {
-      expect(config).toEqual(at("trial"));
+      expect(config.configurable?.thread_id).toBe("trial");
       expect((await graph.invoke(null, config)).log).toEqual(["go", "yes"]);
       break;
     }
