@@ -164,7 +164,7 @@ def test_a_timer_that_fires_early_in_a_replay_does_not_take_a_seen_outcome_away(
 
 
 def test_a_program_that_no_longer_cancels_a_step_asks(db, service, monkeypatch):
-    monkeypatch.setattr("hawserdb.durable.async_steps.GRACE", 0)
+    monkeypatch.setattr(replay, "GRACE", 0)
     plan = [service.hang, 0.1]
 
     @durable.workflow
@@ -234,7 +234,6 @@ def test_a_loop_may_repeat_the_key_of_a_cancelled_step(db):
 def impatient(monkeypatch):
     monkeypatch.setattr(replay, "GRACE", 0)
     monkeypatch.setattr(replay, "MAX_LEAD", 0)
-    monkeypatch.setattr("hawserdb.durable.steps.GRACE", 0)
 
 
 @pytest.mark.usefixtures("impatient")

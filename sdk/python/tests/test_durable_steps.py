@@ -23,6 +23,7 @@ from outside import command, output, python, working
 from wait import until
 
 from hawserdb import Invalid, durable, testing
+from hawserdb._engine.journal import in_doubt
 from hawserdb.durable import journal, monitor, replay, resume, steps
 from hawserdb.durable.policy import Policy
 from hawserdb.durable.run import Stopped
@@ -238,7 +239,7 @@ def test_a_late_receipt_answers_the_question(bench: Bench, policy: dict[str, Any
     workflow = bench.workflow(order)
     with working(bench.hawser, workflow):
         try:
-            until(lambda: bench.questions() == [journal.in_doubt("pay")])
+            until(lambda: bench.questions() == [in_doubt("pay")])
         finally:
             late.set()
         until(lambda: "result" in bench.agent.load())

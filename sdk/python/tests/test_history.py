@@ -13,7 +13,7 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, Corrupt, Done, Hawser, HawserError, Invalid, NotFound, Turn, Unavailable, Watch, testing
+from hawserdb import Agent, Corrupt, Done, Hawser, HawserError, Invalid, NotFound, Unavailable, Watch, testing
 
 
 def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> None:

@@ -308,7 +308,7 @@ class TrackedStep:
         return dataclasses.replace(policy, attach=self._attach, restore=self._restore) if self._trackers else policy
 
     def _begin(self) -> None:
-        key = self._execution.scope()[1]
+        key = self._execution.scope().outer
         with self._contexts.lock:
             for name, tracker in self._trackers.items():
                 if key not in self._contexts.outer_steps:  # parallel branches may not have replayed all of their steps yet

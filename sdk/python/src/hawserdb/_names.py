@@ -53,11 +53,11 @@ def find_class(name: str) -> type | None:
     Nothing is imported, because the name comes from the store.
     """
     qualified = name.partition(":")[2]
-    exported = _exported(name)
-    for candidate in itertools.chain(_visible(qualified), [exported], _all_classes()):
+    found = exported(name)
+    for candidate in itertools.chain(_visible(qualified), [found], _all_classes()):
         if isinstance(candidate, type) and candidate.__qualname__ == qualified and name_of(candidate) == name:
             return candidate
-    return exported if isinstance(exported, type) else None
+    return found if isinstance(found, type) else None
 
 
 def find_moved_classes(name: str) -> list[type]:
@@ -70,7 +70,7 @@ def find_moved_classes(name: str) -> list[type]:
     for cls in _all_classes():
         if cls.__qualname__ == qualified and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names:
             classes.setdefault(name_of(cls), cls)
-    return [] if not classes or _defines(module, qualified.partition(".")[0]) else list(classes.values())
+    return [] if not classes or defines(module, qualified.partition(".")[0]) else list(classes.values())
 
 
 def _visible(qualified: str) -> Iterator[object]:
@@ -82,7 +82,7 @@ def _visible(qualified: str) -> Iterator[object]:
         frame = frame.f_back
 
 
-def _exported(name: str) -> object:
+def exported(name: str) -> object:
     """Return the attribute of a loaded module that a name refers to. A module's __getattr__ is not called: it may import."""
     module, _, qualified = name.partition(":")
     value: object = sys.modules.get(next((script for script in SCRIPT if module_of(script) == module), module))
@@ -102,7 +102,7 @@ def _all_classes() -> Iterator[type]:
             classes += type.__subclasses__(cls)
 
 
-def _defines(module: str, name: str) -> bool:
+def defines(module: str, name: str) -> bool:
     """Report whether a module is installed but not loaded, and its source defines a name."""
     first, *rest = module.split(".")
     if module in sys.modules or not all(part.isidentifier() for part in (first, *rest)):

@@ -18,26 +18,28 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import inspect
-import math
 import weakref
 from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from .._engine import commands, events
+from .._engine.operation import Kind
+from .._engine.scope import Scope
+from .._engine.step import is_seen
 from ..aio import _call
 from ..calls import in_thread
 from .execution import TICK, Execution, inside, setting
 from .futures import fire, wait_for_future
-from .journal import CHANGED, FORMAT, has_outcome, without
-from .replay import GRACE
+from .idle import SETTLE_ITERATIONS, IdleReporter
+from .mailbox import MESSAGES, Wait
 from .shared_loop import current_tenant
 from .steps import Ended, Step, StepCall
 from .stopped import Unwound
 
 T = TypeVar("T")
-
-SETTLE_ITERATIONS = 16  # loop iterations after a delivery; each level of gather or wait_for needs about two
 
 
 class Scheduler:
@@ -50,6 +52,16 @@ class Scheduler:
         self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()  # tasks whose cancellation was deferred
         self._queue: collections.deque[Future[None]] = collections.deque()  # waiters for delivery; the first has its turn
         self._receiver: asyncio.Task[Any] | None = None  # the task that received the latest delivery
+        self._reporters: dict[Scope, IdleReporter] = {}
+
+    def report_idle(self, scope: Scope) -> None:
+        """If the engine holds steps of a scope, notify it when the workflow has reacted to the last event."""
+        if not scope.held:
+            self._reporters.pop(scope, None)
+            return
+        if scope not in self._reporters:
+            self._reporters[scope] = IdleReporter(self.execution, scope)
+        self._reporters[scope].restart()
 
     async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
         """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
@@ -100,9 +112,12 @@ class Scheduler:
 class AsyncStep(Step):
     """A step of a workflow that is a coroutine."""
 
+    _is_async = True
+
     def __init__(self, scheduler: Scheduler, call: StepCall) -> None:
+        self._scheduler = scheduler
         super().__init__(scheduler.execution, call)
-        self._scheduler, self._parent = scheduler, inside.get() if self._outer else None
+        self._parent = inside.get() if self._outer else None
         self.waiter: asyncio.Future[None] | None = None  # the future that the caller awaits while the step runs
         self._call_task: asyncio.Task[Ended] | None = None
         self._is_on_thread = False
@@ -111,10 +126,12 @@ class AsyncStep(Step):
 
     async def perform(self) -> Any:
         """Return the recorded value, or raise the recorded error. Call the function first if there is no outcome."""
-        task = None
+        task, caller, tasks = None, asyncio.current_task(), self._execution.tasks
+        tasks.enter(caller)
         try:
             if await self._admit_in_order():
                 task = asyncio.ensure_future(self.work())
+                tasks.enter(task)
                 self._scheduler.working[task] = self
                 task.add_done_callback(self._forget)
                 self.waiter = asyncio.shield(task)  # the task records how the step ends, even if the caller is cancelled
@@ -125,10 +142,11 @@ class AsyncStep(Step):
             raise
         except asyncio.CancelledError as error:
             self.cancel()
-            if "cancelled" in (self._record or {}):
+            if "cancelled" in self._state.record:
                 self._execution.note_error(self.key, error)
             raise
         finally:
+            tasks.leave(caller)
             if self.key in self._scheduler.undelivered:
                 self._journal.apply_order()
                 del self._scheduler.undelivered[self.key]
@@ -142,24 +160,41 @@ class AsyncStep(Step):
         del self._scheduler.working[task]
         task.cancelled() or task.exception()  # the caller may be gone
 
+    def leave(self) -> None:
+        """Record that the step no longer runs."""
+        super().leave()
+        self._scheduler.report_idle(self._scope)
+
     async def _admit_in_order(self) -> bool:
-        record = self._record or {}
-        if "cancelled" in record:
-            await self._replay_cancellation(record)
-        elif self._journal.format == FORMAT and has_outcome(record) and "unseen" not in record:
-            self._defers = True
-            if "at" in record and not self._is_passed:
-                await self._await_turn(keep=True)
-                await self._advance_clock(record["at"])
-        elif self._has_deferred_cancellation():
+        self._defers = "cancelled" in self._state.record or is_seen(self._state)
+        if not self._defers and self._has_deferred_cancellation():
             raise asyncio.CancelledError
-        with self._execution.timers.paused():
-            is_to_call = await self.admit()
+        is_to_call = await self.admit()
         if is_to_call:
             self._defers = False
             if self._deferred:
                 raise self._deferred
         return is_to_call
+
+    async def _await_command(self, woken: Future[None]) -> None:
+        self._scheduler.report_idle(self._scope)
+        is_timed = self._state.record.keys() & {"cancelled", "at"}  # the timers around the caller determine its end
+        if self._command is None:
+            with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
+                await self._wait(woken, None)
+
+    async def _execute(self, command: commands.Command) -> events.Event | None:
+        match command:
+            case commands.AdvanceTimers():
+                self._defers = True
+                await self._advance_clock(command.moment)
+            case commands.ExpectCancel():
+                self._defers = False
+                if self._deferred or self._has_deferred_cancellation():
+                    raise self._deferred or asyncio.CancelledError
+            case _:
+                return await super()._execute(command)
+        return None
 
     async def _advance_clock(self, moment: float) -> None:
         """Advance the run's clock, and let the workflow react to each recorded timer on the way."""
@@ -170,20 +205,21 @@ class AsyncStep(Step):
         for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two loop iterations
             await self._wait(Future(), 0)
 
-    async def _pause(self, due: float) -> None:
+    async def _pause(self, due: float, wait: Wait | None = None) -> None:
         if not self._outer:
             await self._settle()  # the other side of a race sets its timer
             self._execution.timers.note_pause()
             await self._idle(0, Future())
-        await super()._pause(due)
+        await super()._pause(due, wait)
 
-    async def _idle(self, seconds: float, until: Future[None]) -> None:
-        if not self._outer:  # the run may have been suspended, or a test may have skipped time
-            await self._advance_clock(self._execution.timers.resume(self._execution.clock()))
+    async def _idle(self, seconds: float | None, until: Future[None]) -> None:
+        timers = self._execution.timers
+        if not self._outer and (moment := timers.resume(self._execution.clock())):  # after a suspension, or skipped time
+            await self._advance_clock(moment)
         await self._wait(until, seconds)
         settled = 0
-        while not self._outer and (fired := self._execution.timers.count_fired()) != settled:
-            settled = fired
+        while not self._outer and timers.fired != settled:
+            settled = timers.fired
             await self._settle()  # a fired timer wakes no suspended run, so the workflow must react to it first
 
     def _blocks_other_branches(self) -> bool:
@@ -193,24 +229,6 @@ class AsyncStep(Step):
         if self._execution.draining.done() and not self._outer and not self.waiter:
             self._defers = True  # a timeout must not count the time for which the shutdown holds this step back
         await super()._check(is_interrupted=is_interrupted)
-
-    async def _replay_cancellation(self, record: dict[str, Any]) -> None:
-        """Wait until the caller is cancelled again. Return only if a person decides that the step continues."""
-        execution, question = self._execution, f"{CHANGED}: it no longer cancels step {self.key!r}. Continue?"
-        self._defers = True
-        await self._await_turn(keep=True)
-        await self._advance_clock(record.get("at", 0))
-        self._defers = False
-        if self._deferred or self._has_deferred_cancellation():
-            raise self._deferred or asyncio.CancelledError
-        end = execution.now() + record["cancelled"] + GRACE  # no timer of the scope can be older than the scope
-        while execution.now() < end and not self._journal.is_answered(question):
-            await self._wait(Future(), TICK)
-            await self._check()
-        if execution.is_unwinding(self._outer):
-            raise Unwound
-        execution.decide(question, ["continue"])
-        self._journal.drop_fields(self.key, "cancelled")
 
     def _has_deferred_cancellation(self) -> bool:
         """Report, once, whether an earlier step has deferred a cancellation of the caller that is still in force."""
@@ -226,50 +244,33 @@ class AsyncStep(Step):
         self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
             self._scheduler.deferred.add(task)
-        record, stamp = self._record or {}, self._stamp()
-        if self.key not in self._scheduler.undelivered or not self._moves_to_end:
-            if "unseen" in record:
-                self._journal.put(self.key, without(record, "unseen") | stamp)
-            return
-        del self._scheduler.undelivered[self.key]
-        delivered = without(record, "unseen", "after") | super()._order() | stamp
-        # Without a timer or another step, nothing can overtake this outcome in a replay.
-        is_minor = not stamp and len(self._execution.running) == 1 and delivered.get("after") == record.get("after")
+        stamp, is_new = self._stamp(), self._state.is_undelivered and self._state.moves_to_end
         with self._journal.changing:
-            delivered |= self._execution.timers.take_past() if stamp and self._journal.format == FORMAT else {}
-            self._journal.put(self.key, delivered, last=True, is_minor=is_minor)
-        self._journal.keep_last(self._scheduler.undelivered)
+            past = self._execution.timers.take_past() if stamp and is_new and self._journal.format >= 3 else {}
+            self._feed(events.Seen(stamp | past))
+            if is_new:
+                del self._scheduler.undelivered[self.key]
+                self._journal.keep_last(self._scheduler.undelivered)
 
     def _stamp(self) -> dict[str, float]:
         return {} if self._outer else self._execution.timers.stamp()
 
-    def _order(self) -> dict[str, Any]:
-        return super()._order() | ({"unseen": True} if self._journal.format == FORMAT else {})
-
-    async def _save(self, record: dict[str, Any]) -> None:
-        if has_outcome(record) and not self._is_cancelled:
+    async def _save(self, command: commands.Save) -> None:
+        if self._state.is_undelivered and not self._is_cancelled:
             self._scheduler.undelivered[self.key] = None
-        await super()._save(record)
+        await super()._save(command)
 
     def cancel(self) -> None:
         """Record that the program has cancelled the caller, and stop the call if that is safe."""
         execution = self._execution
         if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
             return  # the end of an execution cancels its branches, but lets their steps finish
-        self._is_cancelled, self._moves_to_end = True, False
-        with execution.lock:
-            execution.cancelled.add(self.key)
-        if not (self._parent and self._parent.is_over) and not execution.is_unwinding(self._outer):
-            self._replay.last_cancelled.append(self.key)
-            if "cancelled" not in (record := self._record or {}):
-                mark = {"cancelled": math.ceil(self._replay.elapsed()), **self._stamp()}
-                self._base |= mark
-                self._journal.put(self.key, self._base | without(record, "after") | mark, last=True)
-        if self._call.wait and not execution.is_unwinding(self._outer):
-            with self._journal.changing:
-                if record := self._record or {}:
-                    is_unseen = "unseen" in record or self.key in self._scheduler.undelivered
-                    self._journal.put(self.key, self._call.wait.on_cancel(record, is_unseen=is_unseen))
+        is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
+        with self._journal.changing:
+            self._feed(events.Cancelled(self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)))
+            if self._call.kind is Kind.RECEIVE:
+                execution.mailbox.wake(MESSAGES)  # its message may be back in the inbox
+        self.interrupt()
         if self._call_task and self._attempt and self.is_interruptible():
             self._attempt.is_over = True
             self._call_task.cancel()
@@ -298,6 +299,7 @@ class AsyncStep(Step):
         if self._is_cancelled and self.is_interruptible() and inspect.iscoroutine(ended[0]):
             ended[0].close()
             raise asyncio.CancelledError
+        self._note_branch()
         try:
             return await ended[0], None
         except BaseException as error:

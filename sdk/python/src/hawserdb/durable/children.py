@@ -21,11 +21,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from .._engine.journal import drop_fields
 from ..errors import Invalid, NotFound
 from . import control
 from .execution import Execution
 from .inspection import RunCancelled, RunFailed, reason_of
-from .journal import agent_of, child_prefix, children_of, has_outcome
+from .journal import agent_of, child_prefix, children_of
 from .mailbox import UNSEEN, Wait, failure_of, result_of
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ class ChildWait(Wait):
     def __init__(self, execution: Execution, call: ChildCall, started: str = "") -> None:
         super().__init__(execution.mailbox, started)
         self._execution, self._call, self._db = execution, call, execution.journal.claim.own._db
-        self._is_started, self._cancels_child = bool(started), not started
+        self._is_started, self.cancels_child = bool(started), not started
         self._state: Mapping[str, Any] | None = {}  # the child's state at the last poll; None if the child was deleted
 
     def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
@@ -70,7 +71,7 @@ class ChildWait(Wait):
             self.mailbox.add_child(self.source)
         return {"child": self.source, **({"started": True} if self._is_started else {})}
 
-    def begin(self) -> dict[str, Any]:
+    def begin(self) -> None:
         """Start the child, unless it has been started."""
         execution, call = self._execution, self._call
         if not self._is_started:
@@ -82,7 +83,6 @@ class ChildWait(Wait):
             execution.run_child(call.workflow, self.source)
         elif execution.run_child:
             self.seen = UNSEEN  # the notice may never come, and no worker polls for it
-        return {"started": True}
 
     def poll(self) -> None:
         """Load the child's state."""
@@ -109,12 +109,6 @@ class ChildWait(Wait):
             raise RunFailed(f"run {child!r} has failed: {reason_of(failure)}")
         return None
 
-    def on_cancel(self, record: dict[str, Any], *, is_unseen: bool) -> dict[str, Any]:
-        """Mark the child of a call as abandoned."""
-        if self._cancels_child and not has_outcome(record):
-            return {**record, "again": True, "abandoned": True}
-        return record
-
 
 class ChildStart(ChildWait):
     """Starts a child, and has the child's id as its result."""
@@ -140,4 +134,4 @@ def cancel_abandoned(execution: Execution, keys: Sequence[str] | None = None) ->
                 reason = f"run {execution.id!r} no longer waits for it"
                 control.cancel_trees(journal.claim.own._db, [record["child"]], reason)
                 execution.mailbox.remove_child(record["child"])
-            journal.drop_fields(key, "abandoned")
+            drop_fields(journal, key, "abandoned")

@@ -20,10 +20,11 @@ import uuid
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
+from .._engine.journal import short_digest
+from .._engine.operation import Origin
 from .._names import program_of
 from .claim import log
 from .execution import inside, setting
-from .keys import Origin, short_digest
 from .policy import PAUSE, Policy
 from .run import Run
 from .steps import StepCall, flatten
@@ -110,9 +111,7 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
             bound = inspect.signature(function).bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
         origin = Origin(short_digest(module) if len(_modules[name]) > 1 else "", _state_of(function, [*args, *kwargs.values()]))
-        return StepCall(
-            name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin if any(origin) else None
-        )
+        return StepCall(name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin)
 
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
@@ -17,6 +18,9 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
 from .._clock import ClusterClock
+from .._engine.journal import FAILED, drop_fields
+from .._engine.operation import Deadline
+from .._engine.scope import Scope
 from .._stream_writer import Halves, Output, encode_chunk
 from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
@@ -25,11 +29,13 @@ from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
-from .journal import FAILED, Journal, values_of
-from .mailbox import MESSAGES, Mailbox, Wait
-from .policy import MAX_CAUSES, Deadline, is_final
+from .journal import Journal, values_of
+from .mailbox import MESSAGES, Mailbox
+from .pauses import Pause, Pauses
+from .policy import MAX_CAUSES, is_final
 from .replay import Replay
 from .stopped import Stopped
+from .tasks import Tasks
 from .timers import Timers
 
 T = TypeVar("T")
@@ -68,7 +74,8 @@ class Attempt:
     key: str
     began: float
     due: float
-    replay: Replay | None = None  # the replay of the attempt's inner steps
+    branch: object = None  # the task or thread that executes the function
+    scope: Scope | None = None  # of the attempt's inner steps
     is_over: bool = False  # the attempt timed out or was cancelled, or an inner step or question stopped
     is_slow: bool = False
     overdue: int = 0
@@ -98,11 +105,6 @@ class Execution:
         self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
         self.values = values_of(journal.format, handle_as_none)
         self.lock = threading.Condition()  # guards the collections below
-        self.running: set[str] = set()
-        self.cancelled: set[str] = set()
-        """The steps whose callers asyncio has cancelled. They may still be running."""
-        self.count = 0
-        """The number of steps that the program has reached."""
         self.streamed = 0  # the number of values that the program has streamed outside of steps
         self.halves = Halves()  # of the strings outside of steps
         self.draining: Future[None] = Future()
@@ -127,56 +129,50 @@ class Execution:
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
         """The reason why the execution stopped, if the caller of the run needs to know it."""
-        records = journal.steps()
-        self.timers = Timers(journal.about, records.values(), self.now)
-        # the steps that were running when the last process ended
-        self._interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
-        # by id: each error, and the steps that raised it with self.count at that time
+        self.timers = Timers(journal.about, journal.steps().values(), self.now)
+        self.tasks = Tasks()
+        self.loop: asyncio.AbstractEventLoop | None = None  # the loop of these tasks, unless it is an application's
+        self.branch: object = None  # the task or thread that executes the workflow's function
+        self.replay = Replay(journal, self.now)
+        self.running, self.cancelled = self.replay.shared.running, self.replay.shared.cancelled
+        # by id: each error, and the steps that raised it with the number of steps that had been reached
         self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
-        self._replay = Replay(records, "", self.now, journal.step)
         self.attempts: set[Attempt] = set()
-        self._pauses: dict[str, float] = {}  # the end of the pause, by key of each pausing step
-        self._waits: dict[str, Wait] = {}  # by key of each pausing step that also waits for a source
-        self._transitions = 0  # counts the ends of steps, and the starts and ends of pauses
+        self._pauses = Pauses()
+        self._idle = -1, 0.0  # the transitions at the last check at which all steps were pausing, and when that was first seen
 
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
         return now() - self.lag()
 
-    def scope(self) -> tuple[Replay, str]:
-        """Return the replay to which a step or question of the caller belongs, and the key of the step around it."""
+    def scope(self) -> Scope:
+        """Return the scope to which a step or question of the caller belongs."""
         attempt = inside.get()
         if not attempt or attempt.execution is not self:
-            return self._replay, ""
+            return self.replay.root
         if attempt.is_over:
             raise Stopped
         with self.lock:
-            attempt.replay = attempt.replay or Replay(
-                self.journal.steps_inside(attempt.key), attempt.key, self.now, self.journal.step
-            )
-        return attempt.replay, attempt.key
+            attempt.scope = attempt.scope or self.replay.open_scope(attempt.key)
+        return attempt.scope
 
-    def is_unwinding(self, outer: str) -> bool:
-        """Report whether a scope is only replayed, to find the cleanup steps of a cancelled run."""
-        return not outer and self.journal.needs_cleanup
+    def is_side(self, branch: object) -> bool:
+        """Report whether the caller's task or thread differs from that of the function around it."""
+        attempt = inside.get()
+        return branch != (attempt.branch if attempt and attempt.execution is self else self.branch)
 
     def may_be_shutdown(self, error: BaseException) -> bool:
         """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""
         return not is_final(error) and bool(concurrent.futures.wait([self.draining], self.signal_delay).done)
 
-    def forget_cancellations(self, error: BaseException | None, replay: Replay | None = None) -> None:
+    def forget_cancellations(self, error: BaseException | None, scope: Scope | None = None) -> None:
         """Forget the cancellations that the error of a scope has caused, as in a task group, so that a retry runs those steps.
 
         The cancellation by a timeout that the program has handled stays recorded.
         """
         if not isinstance(error, Exception) or members_of(error) or self.culprits(error) - self.cancelled:
-            for key in (replay or self._replay).last_cancelled:
-                self.journal.drop_fields(key, "cancelled")
-
-    def unreached(self) -> list[str]:
-        """Return the recorded steps of the workflow, except sleeps, that this replay has not reached."""
-        records = {key: self.journal.step(key) or {} for key in self._replay.ordered if key not in self._replay.seen}
-        return sorted(key for key, record in records.items() if not record.keys() & {"sleep", "cancelled"})
+            for key in (scope or self.replay.root).last_cancelled:
+                drop_fields(self.journal, key, "cancelled")
 
     def stop(self, error: Exception | None = None) -> NoReturn:
         """End the execution. No more steps begin, even if the program catches this or has a finally block."""
@@ -218,52 +214,56 @@ class Execution:
         if self.closed.done() or self.journal.claim.over.done():
             self.stop()
 
-    def leave(self, key: str) -> None:
+    def is_ending(self) -> bool:
+        """Report whether the execution has ended, or the process shuts down."""
+        return self.closed.done() or self.draining.done() or self.journal.claim.over.done()
+
+    def note_left(self) -> None:
         """Record that a step is no longer running."""
         with self.lock:
-            self.running.discard(key)
-            self._transitions += 1
+            self._pauses.transitions += 1
             self.lock.notify_all()
 
-    def pause(self, key: str, due: float, wait: Wait | None = None) -> Generator[float, None, None]:
-        """Yield the seconds for which a step is to sleep, until a time, a shutdown or a ready wait.
+    def pause(self, pause: Pause) -> Generator[float | None, None, None]:
+        """Yield the seconds for which a step is to wait for ``pause.woken``, until its time, a shutdown or a ready wait.
 
         Stop if the run is idle for long.
         """
         with self.lock:
-            self._pauses[key], self._transitions = due, self._transitions + 1
-            self._waits |= {key: wait} if wait else {}
+            self._pauses.add(pause)
         try:
-            seen = None  # _transitions at the last check, if all steps were pausing then
-            since = now()  # when that was first seen
-            while (left := due - self.clock()) > 0 and not (wait and wait.is_ready()):
+            while (left := pause.due - self.clock()) > 0 and not (pause.wait and pause.wait.is_ready()):
                 self.check()
                 if self.draining.done():
                     return
                 with self.lock:
-                    outer = {
-                        one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
-                    }
-                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._transitions
-                    if seen is None or seen != last:
-                        since = now()
-                    elif now() - since >= self.clock.tick / 2:
-                        self._suspend(min(self._pauses.values()))
+                    pause.woken = Future()
+                    if polls := self._pauses.polls(pause):
+                        self._suspend_if_idle()
+                        self._pauses.wake_due(self.clock())
                 self.clock.cluster.poll()
-                yield min(left, self.clock.tick)
+                yield min(left, self.clock.tick) if polls else left if left < math.inf else None
             self.check()
         finally:
             with self.lock:
-                del self._pauses[key]
-                self._waits.pop(key, None)
-                self._transitions += 1
+                self._pauses.remove(pause)
+
+    def _suspend_if_idle(self) -> None:
+        pauses, transitions = self._pauses.by_key, self._pauses.transitions
+        is_idle = len(self.running) == len(pauses)
+        if self.clock.skips and not is_idle:  # a test also skips the pauses inside of steps
+            is_idle = all(any(key.startswith(f"{one} / ") for key in pauses) for one in self.running.copy() - pauses.keys())
+        if not is_idle or transitions != self._idle[0]:
+            self._idle = transitions if is_idle else -1, now()
+        elif now() - self._idle[1] >= self.clock.tick / 2:
+            self._suspend(min(pause.due for pause in pauses.values()))
 
     def _suspend(self, wake: float) -> None:
         """Suspend the run until a time, a message or the end of a child, if its thread justifies the cost of a replay."""
         since = self.clock()
         left = min(wake - since, self.timers.seconds_left())
         wake = min(wake, since + left)
-        waits = self._waits.values()
+        waits = [pause.wait for pause in self._pauses.by_key.values() if pause.wait]
         if any(not self.mailbox.has_read or wait.is_ready() for wait in waits):  # an unread message may end a wait
             return
         if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
@@ -325,7 +325,7 @@ class Execution:
     def note_error(self, key: str, error: BaseException) -> None:
         """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""
         with self.lock:
-            self._raised.setdefault(id(error), (error, {}))[1][key] = self.count
+            self._raised.setdefault(id(error), (error, {}))[1][key] = self.replay.shared.count
         for member in members_of(error):
             self.note_error(key, member)
 
@@ -338,7 +338,7 @@ class Execution:
             return set()
         if id(error) in self._raised:
             counts = self._raised[id(error)][1].copy()
-            return set(counts) if is_sure or self.count in counts.values() else set()
+            return set(counts) if is_sure or self.replay.shared.count in counts.values() else set()
         found = {key for member in members_of(error) for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)}
         cause = error.__cause__
         return found or self.culprits(cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1)
@@ -353,13 +353,6 @@ class Execution:
             found |= self.culprits(error)
             error = error.__context__
         return sorted(found)
-
-    def note_outcome(self, key: str) -> None:
-        """Record that a step has ended. Once all interrupted steps have ended, earlier crashes no longer count against the run."""
-        self._interrupted.discard(key)
-        if not self._interrupted:
-            self.journal.about["starts"] = 1
-            fire(self.progressed)
 
     @contextlib.contextmanager
     def attempt(self, key: str, limit: float) -> Iterator[Attempt]:

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from .._engine.journal import FAILED, has_outcome
 from .._values import Values
 from .._waits import block
 from ..agent import Agent
@@ -26,7 +27,6 @@ from .journal import (
     CANCELLED,
     CANCELLING,
     DONE,
-    FAILED,
     OPEN,
     PREFIX,
     SLEEPING,
@@ -35,7 +35,6 @@ from .journal import (
     WORKFLOW,
     agent_of,
     display_name,
-    has_outcome,
     is_failure,
     wake_of,
 )

@@ -13,16 +13,17 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._engine.journal import CHANGED, MAX_SHOWN, add_fields
 from .decorator import active_run, executing
 from .execution import CLEANUP, Attempt, Execution, inside, previous, setting
 from .futures import fire
 from .handle import run_client
-from .journal import CHANGED
 from .loops import LoopRunner
 from .parking import run_of_caller
 from .run import AsyncRun, Run, current
-from .steps import MAX_SHOWN, StepCall
+from .steps import StepCall
 from .stopped import Stopped
+from .tasks import branch_of_caller
 
 
 def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunner) -> Any:
@@ -101,12 +102,12 @@ def _unwinding(execution: Execution) -> Iterator[None]:
 @contextlib.contextmanager
 def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
     """Yield the cleanup steps of a run, the last one first. They run in a separate scope."""
-    if unreached := run._execution.unreached():
+    if unreached := run._execution.replay.root.unreached():
         keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
         run._execution.decide(f"{CHANGED}: it has not come to {keys}, so the cleanup may be incomplete. Continue?", ["continue"])
         for key in unreached:
-            run._execution.journal.put(key, {**(run._execution.journal.step(key) or {}), "optional": True})
-    scope = Attempt(run._execution, CLEANUP, 0, math.inf)
+            add_fields(run._execution.journal, key, optional=True)
+    scope = Attempt(run._execution, CLEANUP, 0, math.inf, branch_of_caller())
     with setting(inside, scope), setting(previous, ""):
         yield list(reversed(run._cleanup.values()))
 
@@ -114,6 +115,7 @@ def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
 @contextlib.contextmanager
 def _ending(execution: Execution) -> Iterator[None]:
     """Close an execution when the workflow ends. A workflow that has swallowed Stopped has not ended."""
+    execution.branch = branch_of_caller()
     try:
         yield
     finally:

@@ -13,6 +13,7 @@ import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from .._engine.journal import FAILED, TIMED
 from .._queue import LISTEN, Grant
 from .._takeover import follows_expired_claim
 from .._values import Values
@@ -35,10 +36,9 @@ FORMAT = 3  # the format of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
 TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
-QUESTION, STEP, TIMED = "question", "step", "timed"  # labels from which the nodes raise signals for questions and hung steps
+QUESTION, STEP = "question", "step"  # with TIMED, labels from which the nodes raise signals for questions and hung steps
 MAX_LABEL = 300  # max bytes of these labels
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
-FAILED, CHANGED = "The run has failed: ", "The program has changed"  # the prefixes of two kinds of questions
 MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
 DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
@@ -46,9 +46,8 @@ CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; th
 PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
-STREAMED = "streamed"  # the field of a run that has streamed: the number of values that it has streamed outside of steps
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
-STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached")
+STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached", "asked")
 """The fields that are stored before the steps. Only the journal may change them."""
 SHORT_ATTEMPT = 0.1  # seconds for which the record of a running attempt may remain unsaved, apart from the monitor's tick
 MAX_BUFFERED = 200  # messages that move from the inbox into the state before the workflow receives them
@@ -106,7 +105,7 @@ def format_of(state: Mapping[str, Any]) -> int:
 
 def values_of(run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value) -> Values:
     """Return the codec for the values of a run."""
-    return Values(keep_subclasses=True) if run_format == FORMAT else Values(as_json=run_format == 1, edit=edit_for_old_workers)
+    return Values(keep_subclasses=True) if run_format >= 3 else Values(as_json=run_format == 1, edit=edit_for_old_workers)
 
 
 def check_is_run(name: str, state: Any) -> None:
@@ -143,26 +142,6 @@ def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
     return any("answer" in asked and (text.startswith(FAILED) or text == DIED) for text, asked in questions.items())
 
 
-def has_outcome(record: Mapping[str, Any]) -> bool:
-    """Report whether a step has ended."""
-    return "result" in record or "error" in record
-
-
-def without(record: Mapping[str, Any], *names: str) -> dict[str, Any]:
-    """Return a copy of a record without some fields."""
-    return {name: value for name, value in record.items() if name not in names}
-
-
-def is_old_record(record: Mapping[str, Any] | None) -> bool:
-    """Report whether 0.1.0 recorded a step."""
-    return record is not None and "lead" not in record
-
-
-def in_doubt(key: str) -> str:
-    """Return the question about a step whose attempt has an unknown outcome."""
-    return f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
-
-
 class Journal:
     """The state of a run that this process owns, for all threads.
 
@@ -176,7 +155,7 @@ class Journal:
         self.claim, self.clock = Claim(own), own._db._clock
         found = (load or own.load)()
         check_is_run(own.name, found)
-        self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) == FORMAT)
+        self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) >= 3)
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
         """The workflow's name, its input, how its executions ended, and at the end its result."""
@@ -185,6 +164,8 @@ class Journal:
         """The stored format, which a run keeps for life."""
         self.workflow_name = display_name(found["workflow"])
         self.id = own.name.removeprefix(PREFIX)
+        self.code = ""
+        """The digest of the file of the workflow that executes the run."""
         self.changing = threading.RLock()
         """Held during changes that a save must contain either all or none of."""
         self.consumed: list[int] = []
@@ -309,7 +290,7 @@ class Journal:
         """
         with self.changing:
             if (
-                self.format != FORMAT
+                self.format < 3
                 or self._has_changed
                 or self._saving.locked()
                 or self._records.get(key)
@@ -330,11 +311,6 @@ class Journal:
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
 
-    def drop_fields(self, key: str, *names: str) -> None:
-        """Remove some fields from the record of a step."""
-        if (record := self.step(key)) and record.keys() & set(names):
-            self.put(key, without(record, *names))
-
     def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
         """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
         with self.changing:
@@ -343,16 +319,18 @@ class Journal:
                 self._is_first_stale = True
             return self.questions[question]
 
-    def is_answered(self, question: str) -> bool:
-        """Report whether a question has an answer."""
-        return "answer" in self.questions.get(question, {})
-
     def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
         """Replace the record of a question, and return the new record."""
         with self.changing:
             self._is_first_stale |= self.questions.get(question) != known
             self.questions[question] = known
             return known
+
+    def note_asked(self, name: str, fields: dict[str, Any]) -> None:
+        """Add fields to the entry of a question in ``about["asked"]``, which outlasts the question's answer."""
+        with self.changing:
+            self.about.setdefault("asked", {}).setdefault(name, {}).update(fields)
+            self._is_first_stale = True
 
     def forget(self, question: str) -> None:
         """Remove a question, so that it can be asked again."""

@@ -10,10 +10,11 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._engine.journal import in_doubt
 from ..errors import Busy, HawserError, OwnershipLost
 from ..hold import now
 from .claim import MAX_PAUSE, Claim, log
-from .journal import OPEN, Journal, in_doubt
+from .journal import OPEN, Journal
 
 MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
 CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead

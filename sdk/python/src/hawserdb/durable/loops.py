@@ -93,10 +93,11 @@ def _main_loop(_pid: int) -> asyncio.AbstractEventLoop:
 
 async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Await a workflow, and then cancel the tasks that it left behind, as ``asyncio.run`` does."""
+    tenant.execution.loop = asyncio.get_running_loop()
     try:
         return await workflow()
     finally:
-        if tasks := [task for task in tenant.tasks if task is not asyncio.current_task() and task.cancel()]:
+        if tasks := [task for task in tenant.tasks.all if task is not asyncio.current_task() and task.cancel()]:
             await asyncio.gather(*tasks, return_exceptions=True)
         tenant.close()
 

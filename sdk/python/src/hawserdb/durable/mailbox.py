@@ -21,7 +21,7 @@ import math
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._http import Interrupt
 from ..errors import HawserError, NotFound
@@ -44,10 +44,6 @@ from .journal import (
     is_failure,
     values_of,
 )
-from .policy import Deadline
-
-if TYPE_CHECKING:
-    from .execution import Clock
 
 MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
 FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
@@ -58,75 +54,15 @@ SKEW = 1.0  # seconds by which the cluster may wake a run early
 
 
 class Wait:
-    """The work of a step that waits for a source instead of calling a function.
-
-    ``prepare``, ``begin`` and ``poll`` may block, and may be repeated. The other methods return at once.
-    """
+    """A step's wait for a source."""
 
     def __init__(self, mailbox: Mailbox, source: str) -> None:
         self.mailbox, self.source = mailbox, source
         self.seen = 0  # the source's count at the last poll
-        self.due = math.inf  # when the wait ends by itself
-
-    def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the fields of the step's record, which are saved before ``begin``."""
-        raise NotImplementedError
-
-    def begin(self) -> dict[str, Any]:
-        """Start the work that the step waits for, and return further fields of the record."""
-        return {}
 
     def is_ready(self) -> bool:
-        """Report whether a poll may find the outcome."""
+        """Report whether the source may have the step's outcome."""
         return self.mailbox.count(self.source) != self.seen
-
-    def poll(self) -> None:
-        """Look for the outcome."""
-        raise NotImplementedError
-
-    def take(self) -> Mapping[str, Any] | None:
-        """Return the recorded form of the result or raise the error, or return None. The caller holds the journal's lock."""
-        raise NotImplementedError
-
-    def on_cancel(self, record: dict[str, Any], *, is_unseen: bool) -> dict[str, Any]:
-        """Return the record of the step after asyncio has cancelled its caller. The caller holds the journal's lock."""
-        return record
-
-
-class Receive(Wait):
-    """Waits for the next message of the program."""
-
-    def __init__(self, mailbox: Mailbox, deadline: Deadline | None, default: Mapping[str, Any], clock: Clock) -> None:
-        super().__init__(mailbox, MESSAGES)
-        self._deadline, self._default, self._clock = deadline, default, clock
-        self._is_late = False
-
-    def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the fields of the record. A replay keeps the first deadline."""
-        if "next" in record:
-            self.due = record["next"]
-        elif self._deadline:
-            self.due = self._deadline(self._clock.read())
-        return {"receives": True, **({"next": self.due} if self.due < math.inf else {})}
-
-    def poll(self) -> None:
-        """Read the inbox once more before a timeout."""
-        self._is_late = self._clock() >= self.due
-        while self._is_late and not self.is_ready() and self.mailbox.fetch():
-            pass
-
-    def take(self) -> Mapping[str, Any] | None:
-        """Return the oldest message, or the default after the timeout."""
-        if message := self.mailbox.pop():
-            return message
-        return {**self._default, "timed_out": True} if self._is_late else None
-
-    def on_cancel(self, record: dict[str, Any], *, is_unseen: bool) -> dict[str, Any]:
-        """Put back a message that the workflow has not seen, so that the next step receives it."""
-        if not is_unseen or "result" not in record or "timed_out" in record:
-            return record
-        self.mailbox.put_back(result_of(record))
-        return {name: value for name, value in record.items() if name not in ("result", "result_types", "unseen")}
 
 
 def result_of(kept: Mapping[str, Any]) -> dict[str, Any]:
@@ -151,15 +87,6 @@ class Mailbox:
             return len(self._about.get("inbox", ()))
         return int(self._about.get("children", {}).get(source, FORGOTTEN))
 
-    def pop(self) -> dict[str, Any] | None:
-        """Remove the oldest buffered message, and return it."""
-        return self._about["inbox"].pop(0) if self.count(MESSAGES) else None
-
-    def put_back(self, message: dict[str, Any]) -> None:
-        """Make a message the oldest buffered one."""
-        self._about.setdefault("inbox", []).insert(0, message)
-        self._wake(MESSAGES)
-
     def add_child(self, child: str) -> None:
         """Record a child that is about to start."""
         with self._journal.changing:
@@ -171,12 +98,11 @@ class Mailbox:
         """Forget a child that has ended, and that has no active children."""
         with self._journal.changing:
             self._about.get("children", {}).pop(child, None)
-            self._wake(child)
+            self.wake(child)
 
     @contextlib.contextmanager
-    def watching(self, wait: Wait) -> Iterator[Future[None]]:
-        """Yield a future that is done when a wait may be ready."""
-        changed: Future[None] = Future()
+    def watching(self, wait: Wait, changed: Future[None]) -> Iterator[None]:
+        """Complete a future if a wait may have become ready, for the duration of a block."""
         with self._journal.changing:
             self._watchers.setdefault(wait.source, set()).add(changed)
             if wait.is_ready():
@@ -185,7 +111,7 @@ class Mailbox:
                 self._listener = threading.Thread(target=self._listen, args=[self._interrupt], name="hawserdb inbox", daemon=True)
                 self._listener.start()
         try:
-            yield changed
+            yield
         finally:
             with self._journal.changing:
                 self._watchers[wait.source].discard(changed)
@@ -234,20 +160,26 @@ class Mailbox:
         self.has_read = True
         return bool(page) and not journal.is_buffer_full
 
+    def fetch_message(self) -> None:
+        """Read the inbox until a message of the program is in the journal, or the inbox is empty."""
+        while not self.count(MESSAGES) and self.fetch():
+            pass
+
     def _accept(self, message: Message) -> None:
         if NOTICE in message.labels:
             self._note_end(message.labels[NOTICE])
         else:
-            self._about.setdefault("inbox", []).append(_value_of(message))
-            self._wake(MESSAGES)
+            self._about.setdefault("inbox", []).append({**_value_of(message), "sent": message.sent_at.timestamp()})
+            self.wake(MESSAGES)
 
     def _note_end(self, child: str) -> None:
         with self._journal.changing:
             if child in self._about.get("children", ()):
                 self._about["children"][child] += 1
-                self._wake(child)
+                self.wake(child)
 
-    def _wake(self, source: str) -> None:
+    def wake(self, source: str) -> None:
+        """Wake the steps that wait for a source. The caller holds the journal's lock."""
         for changed in self._watchers.get(source, ()):
             fire(changed)
 

@@ -11,13 +11,14 @@ import os
 import threading
 from collections.abc import Iterator
 
+from .._engine.journal import in_doubt
 from ..calls import in_thread
 from ..errors import HawserError
 from ._launcher import Launcher
 from .claim import log
 from .execution import TICK, Attempt, Execution
 from .futures import fire
-from .journal import OPEN, WAITING, in_doubt
+from .journal import OPEN, WAITING
 from .late import CLEANUP_WAIT, postpone_cleanup
 
 SLOW = 30.0  # seconds after which an attempt is logged as slow

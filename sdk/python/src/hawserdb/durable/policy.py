@@ -21,9 +21,6 @@ RETRIES, PAUSE, MAX_PAUSE = 5, 1.0, 60.0
 MAX_CAUSES = 20  # errors in a chain that are inspected
 FAILURES = (Exception, SystemExit, asyncio.CancelledError)  # errors that can be the outcome of a step or a run
 
-Deadline = Callable[[float], float]
-"""Returns the end of a wait that begins at a given time."""
-
 
 @dataclass(frozen=True)
 class Policy:
@@ -33,7 +30,6 @@ class Policy:
     retries: int | None = None
     pause: float = PAUSE
     timeout: float | None = None
-    due: Deadline | None = None  # the time before which the first attempt does not begin; the first one given is recorded
     replays: bool = False  # the function refuses a second call, so a retry replays the workflow to get a new function
     attach: Callable[[], Any] | None = None  # returns JSON that an adapter saves with the outcome, or None
     restore: Callable[[Any], None] | None = None  # gets that JSON just before the program gets the outcome

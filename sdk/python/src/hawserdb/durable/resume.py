@@ -16,6 +16,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._engine.journal import FAILED
+from .._engine.retry import reopen
 from ..errors import HawserError, OwnershipLost, TooLarge
 from ..hold import now
 from .children import cancel_abandoned
@@ -25,7 +27,7 @@ from .failure import describe
 from .futures import fire
 from .inspection import RunFailed
 from .invoke import invoke
-from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS, OPEN, SLEEPING, STREAMED, WAITING, Journal
+from .journal import CANCELLED, DIED, DONE, MAX_DEATHS, OPEN, SLEEPING, WAITING, Journal
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
@@ -49,11 +51,11 @@ def resume(
 
     With ``retry`` a failed run needs no answer.
     """
-    _reopen(journal, retry)
+    reopen(journal, retry=retry)
     if journal.needs_cleanup:
         journal.about.pop("waits", None)  # otherwise an unread message would keep the run due
         _await_former_owner(journal)
-    elif journal.format == FORMAT and _mentions_cleanup(function):
+    elif journal.format >= 3 and _mentions_cleanup(function):
         journal.about["cleanup"] = True
     failures = 0
     while True:
@@ -140,26 +142,6 @@ def _await_former_owner(journal: Journal) -> None:
         journal.save(SLEEPING, due)
         raise Stopped
     journal.about["cleaning"] = True
-
-
-def _reopen(journal: Journal, retry: bool) -> None:
-    """Forget the failure of a run. If the run is to be tried again, also forget the errors that ended it."""
-    failures = [text for text in journal.questions if text.startswith(FAILED)]
-    is_answered = any(map(journal.is_answered, failures))
-    for text in failures:
-        journal.forget(text)
-    for text in [text for text in journal.open_questions() if text.startswith(CHANGED)]:
-        journal.forget(text)  # this program may match the records again
-    keys = journal.about.pop("failed", [])
-    while keys and (is_answered or retry):
-        journal.drop_fields(key := keys.pop(), "cancelled")
-        record = journal.step(key) or {}
-        if "error" in record and (is_answered or "once" not in record):
-            kept = {name: record[name] for name in ("args", "lead", "in", "child", "started") if name in record}
-            journal.put(key, kept | ({"again": True} if "child" in record else {}))
-            keys += record.get("inner", ())
-            if STREAMED in journal.about:  # the workflow may stream other values after the step than it did after the error
-                journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))
 
 
 @contextlib.contextmanager

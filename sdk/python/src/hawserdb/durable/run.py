@@ -9,14 +9,16 @@ import asyncio
 import contextvars
 import datetime
 import inspect
-import linecache
 import math
 import os
-import sys
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
 
+from .._engine.events import Asked
+from .._engine.journal import is_answered, name_of_question
+from .._engine.operation import Deadline, Kind
+from .._engine.scope import RECEIVE, SLEEP
 from .._values import printable
 from ..aio import _throttle
 from ..errors import Invalid
@@ -24,14 +26,11 @@ from . import stream
 from .async_steps import AsyncStep, Scheduler
 from .children import ChildCall, ChildStart, ChildWait
 from .claim import log
-from .execution import TICK, Execution, previous
-from .futures import wait_for_future
-from .journal import FORMAT
-from .keys import MAX_DURATION, SleepId, short_digest
-from .mailbox import Receive, Wait
-from .policy import PAUSE, Deadline, Policy
+from .execution import Execution, previous
+from .policy import PAUSE, Policy
 from .steps import Step, StepCall, flatten
 from .stopped import Stopped, Unwound
+from .tasks import branch_of_caller
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module
@@ -45,6 +44,7 @@ __all__ = ["AsyncChildRun", "AsyncRun", "ChildRun", "Run", "Stopped"]
 P = ParamSpec("P")
 T = TypeVar("T")
 When = float | datetime.timedelta | datetime.datetime
+MAX_DURATION = 1e9  # seconds
 LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
@@ -179,17 +179,7 @@ class Run:
         self._perform(self._sleep(until, key))
 
     def _sleep(self, until: When, key: str) -> StepCall:
-        """Return the step of a sleep. The caller is a public method, which the workflow has called."""
-        policy = Policy(due=_deadline_of(until))
-        if not key and self._execution.journal.format == FORMAT:
-            caller = sys._getframe(2)
-            line = linecache.getline(caller.f_code.co_filename, caller.f_lineno).strip()
-            sleep = SleepId(_seconds_of(until), short_digest(line), short_digest(previous.get() or ""))
-            return StepCall("", lambda: None, (), policy, sleep=sleep)
-        replay, _ = self._execution.scope()
-        with self._execution.lock:  # earlier formats identify a sleep by its position
-            replay.sleeps += not key
-            return StepCall(f"(sleep {key or replay.sleeps})", lambda: None, (), policy)
+        return _waiting(Kind.SLEEP, f"(sleep {key})" if key else SLEEP, is_keyless=not key, deadline=_deadline_of(until))
 
     def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
         """Ask a person, and return the answer. While the run waits, it needs no process.
@@ -215,26 +205,19 @@ class Run:
 
     def _number(self, question: str) -> str:
         """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
-        question, (replay, _) = str(question), self._execution.scope()
-        with self._execution.lock:
-            if not (replay.asked[question] and replay.is_in_old_part()):
-                replay.asked[question] += 1
-            count = replay.asked[question]
-        return printable(f"{question} #{count}" if count > 1 else question)
+        scope = self._execution.scope()
+        with self._execution.journal.changing:
+            return printable(scope.number_question(str(question)))
 
     def _ask(self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None) -> Any:
-        deadline = None if timeout is None or timeout == math.inf else _deadline_of(timeout)
-        replay, _ = self._execution.scope()
-        replay.reach(name := "? " + short_digest(question), is_handler=bool(self._execution.handled()))
+        execution, deadline = self._execution, _timeout_of(timeout)
+        scope, is_side = execution.scope(), execution.is_side(branch_of_caller())
+        execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side))
         if previous.get() is not None:
-            previous.set(name)
-        if self._is_end_of_replay(question):
+            previous.set(name_of_question(question))
+        if scope.is_unwinding and not is_answered(execution.journal, question):
             raise Unwound
-        return self._execution.ask(question, choices, deadline=deadline, default=default)
-
-    def _is_end_of_replay(self, question: str) -> bool:
-        execution = self._execution
-        return execution.is_unwinding(execution.scope()[1]) and not execution.journal.is_answered(question)
+        return execution.ask(question, choices, deadline=deadline, default=default)
 
     def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
         """Wait for the run's next message, and return it. While the run waits, it needs no process.
@@ -256,10 +239,8 @@ class Run:
         return self._perform(self._receive(timeout, default))
 
     def _receive(self, timeout: When | None, default: Any) -> StepCall:
-        execution = self._execution
-        deadline = None if timeout is None or timeout == math.inf else _deadline_of(timeout)
-        fallback = execution.values.pack("result", default, "the default")
-        return _waiting("(receive)", (), Receive(execution.mailbox, deadline, fallback, execution.clock))
+        fallback = self._execution.values.pack("result", default, "the default")
+        return _waiting(Kind.RECEIVE, RECEIVE, deadline=_timeout_of(timeout), default=fallback)
 
     def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
@@ -285,7 +266,7 @@ class Run:
         return cast("T", self._perform(self._call(_child_call(workflow, args, kwargs))))
 
     def _call(self, call: ChildCall) -> StepCall:
-        return _waiting(f"(call {call.workflow.name})", flatten(call.args, call.kwargs), ChildWait(self._execution, call))
+        return _child_step("call", call, ChildWait(self._execution, call))
 
     def spawn(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> ChildRun[T]:
         """Start a child run as :meth:`durable.Run.call` does, but do not wait for it.
@@ -306,7 +287,7 @@ class Run:
         return ChildRun(self, call, self._perform(self._spawn(call)))
 
     def _spawn(self, call: ChildCall) -> StepCall:
-        return _waiting(f"(spawn {call.workflow.name})", flatten(call.args, call.kwargs), ChildStart(self._execution, call))
+        return _child_step("spawn", call, ChildStart(self._execution, call))
 
     def on_cancel(
         self,
@@ -334,10 +315,10 @@ class Run:
             Invalid: The call is inside of a step, where a replay would not reach it.
         """
         step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True)
-        journal, (_, outer) = self._execution.journal, self._execution.scope()
+        journal, outer = self._execution.journal, self._execution.scope().outer
         if outer:
             raise Invalid(f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself")
-        if journal.format == FORMAT:
+        if journal.format >= 3:
             journal.about.setdefault("cleanup", True)
         elif not self._cleanup:
             log.warning("on_cancel has no effect in run %r, which was started by a release before 0.3.0", self.id)
@@ -354,12 +335,17 @@ class Run:
 
     def _is_in_old_part(self) -> bool:
         """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
-        return self._execution.scope()[0].is_in_old_part()
+        return self._execution.scope().is_in_old_part()
 
 
-def _waiting(name: str, args: Sequence[Any], wait: Wait) -> StepCall:
-    """Return a step without a key that waits for a message or a child."""
-    return StepCall(name, lambda: None, args, Policy(), is_keyless=True, wait=wait)
+def _waiting(kind: Kind, name: str, args: Sequence[Any] = (), *, is_keyless: bool = True, **fields: Any) -> StepCall:
+    """Return a step that calls no function."""
+    return StepCall(name, lambda: None, args, Policy(), is_keyless=is_keyless, kind=kind, **fields)
+
+
+def _child_step(verb: str, call: ChildCall, child: ChildWait) -> StepCall:
+    workflow, args = call.workflow, flatten(call.args, call.kwargs)
+    return _waiting(Kind.CHILD, f"({verb} {workflow.name})", args, child=child, full_name=workflow.full_name)
 
 
 def _child_call(workflow: AnyWorkflow, args: Sequence[Any], kwargs: dict[str, Any]) -> ChildCall:
@@ -376,7 +362,8 @@ class _Child:
         """The id of the child run."""
 
     def _step(self) -> StepCall:
-        return _waiting(f"(result {self.id.rpartition('/')[2]})", (), ChildWait(self._run._execution, self._call, self.id))
+        child = ChildWait(self._run._execution, self._call, self.id)
+        return _waiting(Kind.CHILD, f"(result {self.id.rpartition('/')[2]})", child=child)
 
 
 class ChildRun(_Child, Generic[T]):
@@ -407,8 +394,11 @@ def _seconds_of(when: When) -> float:
 
 def _deadline_of(when: When) -> Deadline:
     """Return the deadline for a time or a duration."""
-    seconds = _seconds_of(when)
-    return lambda begin: seconds + (0 if isinstance(when, datetime.datetime) else begin)
+    return Deadline(_seconds_of(when), isinstance(when, datetime.datetime))
+
+
+def _timeout_of(when: When | None) -> Deadline | None:
+    return None if when is None or when == math.inf else _deadline_of(when)
 
 
 def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -490,12 +480,8 @@ class AsyncRun:
         self.sync._scheduler().record_cancellations()
         try:
             return self.sync._ask(question, choices, timeout, default)
-        except Unwound:
-            replay, _ = self.sync._execution.scope()
-            while turn := replay.turn("? " + short_digest(question)):  # other branches register their cleanup first
-                await wait_for_future(turn, TICK)
-            await self.sync._scheduler().await_delivery(wait_for_future)
-            raise
+        except Unwound:  # other branches register their cleanup first, so end as a new operation does
+            return await self.sync._perform_async(_waiting(Kind.STEP, name_of_question(question), is_keyless=False))
 
     async def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
         """Wait for the run's next message, while other steps continue. See :meth:`durable.Run.receive`.

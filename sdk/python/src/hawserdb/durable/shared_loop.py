@@ -15,7 +15,6 @@ import math
 import sys
 import threading
 import time
-import weakref
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -37,12 +36,7 @@ class Tenant:
 
     def __init__(self, execution: Execution) -> None:
         self.execution, self.workflow, self.run_id = execution, execution.journal.workflow_name, execution.id
-        self.tasks: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
-        """The workflow's task, and the tasks that it has created outside of its steps."""
-        self.unstarted: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
-        """The tasks that have neither reached a step nor created a task."""
-        self.scheduled = 0
-        """Counts the tenant's callbacks. The tenant is idle if an iteration of the loop leaves the count unchanged."""
+        self.tasks = execution.tasks
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="asyncio")
 
@@ -65,10 +59,7 @@ def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any)
     """Create a task, and record it for its tenant. A task of a step may belong to a client that other runs use too."""
     task = asyncio.Task(coroutine, loop=loop, **kwargs)
     if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
-        tenant.tasks.add(task)
-        tenant.unstarted.add(task)
-        if creator := asyncio.current_task(loop):
-            tenant.unstarted.discard(creator)
+        tenant.tasks.add(task, asyncio.current_task(loop))
     return task
 
 
@@ -85,7 +76,7 @@ class BaseLoop(_PlatformLoop):
         """Schedule a callback."""
         context = contextvars.copy_context() if context is None else context
         if tenant := context.get(current_tenant):
-            tenant.scheduled += 1
+            tenant.tasks.scheduled += 1
             return self._call_soon_for_tenant(callback, args, context)
         return super().call_soon(callback, *args, context=context)
 
@@ -113,7 +104,11 @@ class BaseLoop(_PlatformLoop):
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
         """Call a function on a thread."""
         tenant = current_tenant.get()
-        return super().run_in_executor(executor or (tenant.executor if tenant else None), func, *args)
+        future = super().run_in_executor(executor or (tenant.executor if tenant else None), func, *args)
+        if tenant and tenant.is_outside_of_steps():
+            tenant.tasks.threads.add(future)
+            future.add_done_callback(tenant.tasks.threads.discard)
+        return future
 
     if sys.platform != "win32" and sys.version_info < (3, 14):
 

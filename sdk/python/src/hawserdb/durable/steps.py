@@ -1,23 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The state machine of a step. Its record in the journal determines its state.
+"""Executes the engine's commands for one step, on the thread or in the task of the step's caller.
 
-    state     record            next
-    new       none              ready, after a person's answer if recorded steps are missing
-    ready     args, failures,   running, at the time in next: after a failed attempt, or at the end of a sleep
-              next
-    running   began             ready if the attempt may be repeated, else ended or in doubt
-    in doubt  began, and once   ended by a late outcome or a person's result, or ready by "again"
-              or a question
-    ended     result or error,  ready only by a person's answer
-              failures
-
-A step that waits for a message or a child makes no attempts: it goes from new to ended; see :mod:`.mailbox`.
-
-Each state is saved before the program acts on it, with one exception: a step that may be repeated can begin
-without a save right after another save (see ``Journal.begin_without_save``). The machine is written once, as coroutines.
-Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the event loop.
+The code is written once, as coroutines. Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the
+event loop.
 """
 
 from __future__ import annotations
@@ -27,34 +14,39 @@ import concurrent.futures
 import contextlib
 import functools
 import inspect
-import secrets
+import math
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
+from .._engine import commands, events
+from .._engine import scope as scopes
+from .._engine.journal import STREAMED, Record, in_doubt
+from .._engine.operation import Deadline, Kind, Operation, Origin
+from .._engine.step import ended as record_of
 from .._values import printable
 from ..calls import in_thread
-from ..errors import Invalid, TooLarge
-from . import stream
-from .children import cancel_abandoned
+from ..errors import HawserError, Invalid, TooLarge
+from . import functions, stream
+from .children import ChildWait, cancel_abandoned
 from .claim import log
-from .execution import LIMIT, TICK, Attempt, Execution, previous
+from .execution import LIMIT, TICK, Attempt, Execution, inside, previous
 from .failure import describe, message_of, pack_error, unpack_error
-from .journal import CHANGED, FORMAT, STREAMED, TIMED, has_outcome, in_doubt, is_old_record, without
-from .keys import Origin, SleepId
+from .futures import fire
+from .idle import ProgramView
 from .late import record_outcome
 from .mailbox import MESSAGES, Wait
 from .parking import parked
+from .pauses import Pause
 from .policy import FAILURES, Policy, is_final
-from .replay import GRACE
-from .shared_loop import current_tenant
 from .stopped import Stopped, Unwound
+from .tasks import branch_of_caller
 
 T = TypeVar("T")
 
-MAX_SHOWN = 3  # keys in a question
+DONE = events.Done()
 
 Ended = tuple[Any, BaseException | None]  # the value that a call returned, or the error that it raised
 
@@ -70,9 +62,12 @@ class StepCall:
     kwargs: Mapping[str, Any] = field(default_factory=dict)
     is_keyless: bool = False  # the key is only the function's name, and the arguments identify the step
     compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
-    origin: Origin | None = None  # distinguishes calls whose compared arguments are equal
-    sleep: SleepId | None = None  # identifies a sleep without a key
-    wait: Wait | None = None  # replaces the function
+    origin: Origin = Origin()  # noqa: RUF009  # immutable
+    full_name: str = ""  # by default that of the function
+    kind: Kind = Kind.STEP
+    deadline: Deadline | None = None  # of a sleep or a receive
+    default: Record | None = None  # the recorded form of a receive's result after its deadline
+    child: ChildWait | None = None
 
     def __post_init__(self) -> None:
         if not callable(self.function):
@@ -88,144 +83,168 @@ def flatten(args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Any]:
     return [*args, *(part for name in sorted(kwargs) for part in (f"{name}=", kwargs[name]))]
 
 
-def _changed_arguments(key: str) -> str:
-    return f"Step {key!r} was recorded with other arguments. Keep its result, or run it again?"
-
-
 class Step:
     """One step of one execution. Call admit, then work if admit returns True, then leave and outcome."""
+
+    _is_async = False
 
     def __init__(self, execution: Execution, call: StepCall) -> None:
         self._execution, self._journal, self._call, self.policy = execution, execution.journal, call, call.policy
         timeout = call.policy.timeout
         self._timeout = timeout if timeout and timeout < threading.TIMEOUT_MAX else None
-        self._replay, self._outer = execution.scope()
-        identify = execution.values.fingerprint if self._journal.format == FORMAT else execution.values.digest
-        self._base: dict[str, Any] = {
-            "args": identify(call.arguments()),
-            "lead": self._replay.lead(),
-            **({"in": self._outer} if self._outer else {}),
-            **({"handles": handles} if (handles := execution.handled()) else {}),
-            **({"origin": list(call.origin)} if call.origin else {}),
-            **({"sleep": list(call.sleep)} if call.sleep else {}),
-        }
+        self._scope = execution.scope()
+        self._outer = self._scope.outer
         self._error: BaseException | None = None  # the original error, as the function raised it
-        self._moves_to_end = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
         self._attempt: Attempt | None = None
-        self._is_cancelled = False  # whether asyncio has cancelled the caller
-        self._is_approved = False  # a person has decided that this new step runs
-        with execution.lock:
-            self._take(self._find_key() if call.is_keyless or call.sleep else self._number_key())
-            execution.count += 1
-            is_unordered = call.sleep and self.key not in self._replay.ordered
-            longer = self._replay.keys.sleep_after(call.sleep) if call.sleep and is_unordered else ""
-        self._is_added = bool(longer)  # a short sleep before a recorded one, which the code that recorded the run lacked
-        record = self._record or {}
-        self._is_passed = bool(is_unordered) and (
-            has_outcome(self._journal.step(longer) or {}) or {"result", "optional"} <= record.keys()
+        self._command: commands.Command | None = None
+        self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
+        self._state = scopes.Step(self._scope, self._operation())
+        self._feed(events.Reached())
+
+    def _operation(self) -> Operation:
+        call, execution, run_format = self._call, self._execution, self._journal.format
+        arguments, values = call.arguments(), execution.values
+        return Operation(
+            kind=call.kind,
+            name=printable(str(call.key)),
+            has_key=not call.is_keyless,
+            args=values.fingerprint(arguments) if run_format >= 3 else values.digest(arguments),
+            had_args=functools.partial(values.matches, arguments),
+            function=call.full_name or (functions.name_of(call.function) if call.kind is Kind.STEP else ""),
+            origin=call.origin,
+            once=self.policy.once,
+            is_timed=bool(self.policy.timeout),
+            deadline=call.deadline,
+            default=call.default,
+            line=functions.line_of_caller() if call.kind is Kind.SLEEP and run_format == 3 else "",
+            previous=previous.get() or "",
+            handles=execution.handled(),
+            is_side=execution.is_side(branch_of_caller()),
+            is_async=self._is_async,
+            blocks=ProgramView(execution, self._scope) if self._blocks_other_branches() else None,
+            caller=self,
         )
-        """Whether the step is a sleep that the run has passed, which needs neither a turn nor a record."""
-        if not self._is_passed:
-            self._replay.reach(self.key, is_handler=bool(handles))
-        if is_old_record(self._record):
-            del self._base["lead"]  # the record stays old, so that all replays agree on where the old part of the run ends
 
     @property
-    def _record(self) -> dict[str, Any] | None:
-        return self._journal.step(self.key)
+    def key(self) -> str:
+        """The key of the step's record."""
+        return self._state.key
 
-    def _take(self, key: str) -> None:
-        self.key = key
-        self._replay.seen.setdefault(key, (1, self._base["args"] if self._call.is_keyless else ""))
-        self._execution.running.add(key)
+    @property
+    def _is_cancelled(self) -> bool:
+        return self._state.is_cancelled
 
-    def _find_key(self) -> str:
-        if self._call.sleep:
-            return self._replay.keys.key_of_sleep(self._call.sleep)
-        return self._replay.keys.key_of_call(
-            printable(self._call.key), self._base["args"], self._call.origin, self._has_same_arguments
-        )
+    def post(self, command: commands.Command) -> None:
+        """Take the step's next command, from any thread."""
+        self._command = command
+        self.interrupt()
 
-    def _number_key(self) -> str:
-        """Return the key of the record. A key that is used again with the same arguments gets a number."""
-        execution, digest, key = self._execution, self._base["args"], printable(str(self._call.key))
-        if self._outer and not is_old_record(self._journal.step(key)):  # 0.1.0 recorded inner steps under their bare keys
-            key = f"{self._outer} / {key}"
-        count, first = self._replay.seen.get(key, (0, digest))
-        last = f"{key} #{count}" if count > 1 else key
-        is_old = self._replay.is_in_old_part() or (self._journal.is_old and self.policy.once)
-        if count and is_old and first == digest and last not in execution.running:
-            return last  # in 0.1.0 a repeated key meant the first step
-        name = f"{key} #{count + 1}" if count else key
-        overlaps = name in execution.running or (last in execution.running and last not in execution.cancelled)
-        if first != digest or overlaps or (count and (name in self._replay.seen or self.policy.once)):
-            raise Invalid(f"run {execution.id!r} has two steps with the key {key!r}; give each step a unique key")
-        self._replay.seen[key] = count + 1, digest
-        return name
+    def interrupt(self) -> None:
+        """End the step's current wait, so that it checks the execution."""
+        if woken := self._woken:
+            fire(woken)
 
-    def _has_same_arguments(self, record: Mapping[str, Any]) -> bool:
-        recorded = record["args"].split(" ")  # the digest, and those for code whose classes lack the newest fields
-        return self._base["args"].split(" ")[0] in recorded or self._execution.values.matches(self._call.arguments(), recorded[0])
+    def _feed(self, event: events.Event) -> None:
+        self._execution.replay.feed(self._state, event)
 
     def leave(self) -> None:
         """Record that the step no longer runs."""
-        self._replay.leave(self.key)
-        self._execution.leave(self.key)
+        self._feed(events.Left())
+        self._state.op.caller = None  # ends the reference cycle, which would keep the arguments alive
+        self._execution.note_left()
 
     async def admit(self) -> bool:
-        """Wait for the step's turn, ask a person if necessary, and report whether the function has to be called."""
-        execution = self._execution
-        if self._is_passed:
-            return False
-        await self._await_turn()
-        if execution.is_unwinding(self._outer):
-            if not has_outcome(self._record or {}):
-                raise Unwound
-            return False
-        if self._record is None:
-            await self._adopt_changed_record()
-        if (record := self._record) is None:
-            if not self._is_approved:
-                self._check_program()
-            return True
-        self._extend_sleep(record)
-        record = self._record or record
-        if "after" in record and self._replay.has_given_up(record["after"][0]):
-            self._journal.put(self.key, record := without(record, "after"))
-        if self.key not in self._replay.ordered or self._replay.has_lost_turn(self.key):  # it gets a new turn in the next replay
-            record = without(record, "optional", "handles")
-            record |= {"handles": self._base["handles"]} if "handles" in self._base else {}
-            self._journal.put(self.key, record, last=True)
-        if has_outcome(record):
-            if self._has_same_arguments(record):
-                return False
-            self._moves_to_end = False
-            if execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep":
-                self._journal.put(self.key, {**record, **self._base})
-                return False
-        elif "child" in record and not self._has_same_arguments(record):
-            is_kept = execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep"
-            self._journal.put(self.key, {**record, **self._base} if is_kept else dict(self._base))
-        elif doubt := self._in_doubt_question(record):
-            result = execution.decide(doubt, error=Invalid(record["unkept"]) if "unkept" in record else None)
-            if not (isinstance(result, str) and result == "again"):
-                attached = {"attached": record["attached"]} if "attached" in record else {}
-                await self._save(self._ended(result, None, {}) | attached)
-                return False
-        return True
-
-    async def _await_turn(self, *, keep: bool = False) -> None:
-        await self._check()
-        while not self._blocks_other_branches() and (turn := self._replay.turn(self.key, keep=keep)):
-            await self._wait(turn, TICK)
+        """Execute commands until the engine has decided about the step, and report whether the step needs a new outcome."""
+        if not self._state.is_passed:
             await self._check()
+        return isinstance(await self._drive(), commands.Start)
+
+    async def work(self) -> None:
+        """Execute commands until the step has an outcome or is cancelled."""
+        if self._call.kind is Kind.STEP and "next" not in (record := self._state.record):
+            stream.reset_earlier_attempt(self._journal, self.key, record)
+        self._feed(DONE)
+        await self._drive()
+
+    async def _drive(self) -> commands.Command:
+        while True:
+            while self._command is None:
+                self._woken = woken = Future[None]()
+                await self._await_command(woken)
+                self._woken = None
+                await self._check()
+            command, self._command = self._command, None
+            if isinstance(command, (commands.Start, commands.Deliver)):
+                return command
+            self._feed(await self._execute(command) or DONE)
+
+    async def _await_command(self, woken: Future[None]) -> None:
+        """Wait briefly while the engine holds the step. Nothing shows whether other threads are idle, so a timer reports that."""
+        is_side = self._state.op.is_side
+        if is_side and self._command is None:
+            await self._wait(woken, TICK / 5)
+        if self._command is None:
+            self._execution.replay.feed(self._scope, events.Idle(ProgramView(self._execution, self._scope)))
+        if not is_side and self._command is None:
+            await self._wait(woken, TICK / 5)
+
+    async def _execute(self, command: commands.Command) -> events.Event | None:
+        execution = self._execution
+        match command:
+            case commands.Save():
+                await self._save(command)
+            case commands.Begin():
+                self._journal.begin_without_save(self.key, command.record)
+            case commands.Call():
+                return await self._call_once(command.began)
+            case commands.Ask():
+                answer = execution.decide(command.question, command.choices, Invalid(command.refusal) if command.refusal else None)
+                return events.Answer(answer if isinstance(answer, str) else "", self._outcome_of(answer, None))
+            case commands.ReadClock():
+                return events.Time(await self._read_clock())
+            case commands.SetTimer():
+                await self._await_timer(command.due, command.failures)
+            case commands.Unwind():
+                raise Unwound
+            case commands.CancelChild():
+                await self._ask_cluster(lambda: cancel_abandoned(execution, [self.key]))
+            case commands.ReadInbox():
+                with contextlib.suppress(HawserError):  # the receives report that the inbox cannot be read
+                    await self._ask_cluster(execution.mailbox.fetch_message)
+            case _:
+                try:
+                    return await self._use_source(command)
+                except Exception as error:
+                    self._error = error
+                    return events.Ended(self._outcome_of(None, error))
+        return None
+
+    async def _use_source(self, command: commands.Command) -> events.Event | None:
+        """Execute a command for the inbox or a child. An error becomes the step's outcome."""
+        mailbox, child = self._execution.mailbox, cast("ChildWait", self._call.child)
+        match command:
+            case commands.Listen():
+                await self._pause(command.due, Wait(mailbox, MESSAGES))
+                if (now := self._execution.clock()) >= command.due:
+                    await self._ask_cluster(mailbox.fetch_message)
+                return events.Time(now)
+            case commands.NameChild():
+                return events.ChildNamed(await self._ask_cluster(functools.partial(child.prepare, command.record)))
+            case commands.StartChild():
+                await self._ask_cluster(child.begin)
+            case commands.AwaitChild():
+                while not self._is_cancelled:
+                    await self._pause(math.inf, child)
+                    await self._ask_cluster(child.poll)
+                    if not self._is_cancelled and (result := child.take()):
+                        return events.Ended(dict(result))
+        return None
 
     def _blocks_other_branches(self) -> bool:
         """Report whether this step blocks an event loop on which the run has other tasks, so that it cannot wait for them."""
         if asyncio._get_running_loop() is None:
             return False
-        tenant = current_tenant.get()
-        return sum(not task.done() for task in (tenant.tasks if tenant and tenant.tasks else asyncio.all_tasks())) > 1
+        return sum(not task.done() for task in self._execution.tasks.all or asyncio.all_tasks()) > 1
 
     async def _check(self, *, is_interrupted: bool = False) -> None:
         """Stop if this step must not continue. During a shutdown, the steps inside of a running step continue."""
@@ -237,198 +256,60 @@ class Step:
             execution.stop()
         execution.check()
 
-    async def _adopt_changed_record(self) -> None:
-        """Take over the record that a step without a key would have found, if a person says that it is the same step."""
-        key = ""
-        if self._call.sleep:
-            key = "" if self._is_added else await self._changed_sleep(self._call.sleep)
-        elif self._call.is_keyless:
-            key = self._changed_call()
-        if key:
-            self._replay.accept([key])
-            with self._execution.lock:
-                self._execution.running.discard(self.key)
-                self._take(key)
-
-    def _changed_call(self) -> str:
-        """Ask a person whether this new call is a missing call of the same function, and return that one's key if it is."""
-        name, missing = printable(self._call.key), self._replay.replaced_by(self._base.get("handles", ()))
-        with self._execution.lock:
-            key, stale = self._replay.keys.changed_call(name, missing), self._replay.keys.unfinished_calls(name)
-        for other in stale:  # an interrupted call with other arguments is not running, even if no branch reaches it again
-            if in_doubt(other) not in self._journal.questions:
-                self._journal.drop_fields(other, "began")
-                self._execution.note_outcome(other)
-        if not key or not has_outcome(record := self._journal.step(key) or {}):
-            return key
-        if self._execution.decide(_changed_arguments(key), ["keep", "again"]) == "keep":
-            self._journal.put(key, {**record, **self._base})
-            return key
-        # The call may have been inserted, so the record stays for a later call with its arguments.
-        self._journal.put(key, {**record, "optional": True})
-        self._replay.accept([key])
-        self._is_approved = True
-        return ""
-
-    async def _changed_sleep(self, sleep: SleepId) -> str:
-        """Ask a person whether this new sleep is a recorded one, and return that one's key if it is."""
-        keys, since, replaced = self._replay.keys, self._replay.elapsed(), set[str]()
-        while True:
-            is_at_end = not self._missing_steps()
-            with self._execution.lock:
-                key = keys.changed_sleep(sleep, replaced, is_at_end=is_at_end)
-            if not key or not (record := self._journal.step(key)):
-                return ""
-            question = f"Sleep {key!r} was recorded with another duration or at another place. Keep its end, or sleep again?"
-            is_late = self._journal.is_answered(question) or self._replay.elapsed() > since + GRACE + record["lead"]
-            if keys.is_pending(key) and not is_late:  # a parallel branch may still reach it
-                await self._wait(Future(), TICK / 5)
-                await self._check()
-            elif self._execution.decide(question, ["keep", "again"]) == "keep":
-                self._journal.put(key, {**record, **self._base})
-                return key
-            else:
-                self._journal.put(key, {**record, "optional": True, "replaced": True})  # the program may still reach it
-                self._replay.accept([key])
-                replaced.add(key)
-
-    def _extend_sleep(self, record: dict[str, Any]) -> None:
-        """Extend a sleep in progress if the program asks for a much longer one. One source line can serve several sleeps."""
-        if self._call.sleep and "next" in record and (more := self._call.sleep.excess_over(SleepId(*record["sleep"]))):
-            self._journal.put(self.key, {**record, "next": record["next"] + more, "sleep": self._base["sleep"]})
-
-    def _missing_steps(self) -> list[str]:
-        """Return the recorded steps, except sleeps, that the program has not reached."""
-        missing = self._replay.replaced_by(self._base.get("handles", ()))
-        return [key for key in missing if "sleep" not in (self._journal.step(key) or {})]
-
-    def _check_program(self) -> None:
-        """Ask a person if this new step may be a recorded step under another key. A removed sleep needs no question."""
-        missing = self._replay.replaced_by(self._base.get("handles", ()))
-        if steps := self._missing_steps():
-            end = f", and has not come to {', '.join(map(repr, steps[:MAX_SHOWN]))}. Continue?"
-            # Any of several parallel new steps may have been the one that asked.
-            asked = (text for text in list(self._journal.questions) if text.endswith(end))
-            self._execution.decide(next(asked, f"{CHANGED}: it runs step {self.key!r}{end}"), ["continue"])
-        for key in missing:
-            self._journal.put(key, {**(self._journal.step(key) or {}), "optional": True})
-        self._replay.accept(missing)
-
-    def _in_doubt_question(self, record: dict[str, Any]) -> str:
-        """Return the question to ask before a step without an outcome is called again, or an empty string."""
-        if "unkept" in record:
-            return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
-        is_once = self.policy.once or "once" in record or record.get("began") is True  # True is the form of 0.1.0
-        question = in_doubt(self.key)
-        return question if "began" in record and (is_once or question in self._journal.questions) else ""
-
-    async def work(self) -> None:
-        """Make attempts until the step has an outcome or is cancelled, and record that."""
-        if self._call.wait:
-            return await self._await_source(self._call.wait)
-        execution, policy = self._execution, self.policy
-        if policy.due is not None and "next" not in (self._record or {}):
-            await self._read_clock()
-        record = self._record or {}
-        failures = 0 if has_outcome(record) else record.get("failures", 0)
-        due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
-        if policy.due is None and "next" not in record:
-            stream.reset_earlier_attempt(self._journal, self.key, record)
-        if policy.due is not None and "next" not in record and "began" not in record:
-            due = policy.due(execution.clock())
-            await self._save({**self._base, "next": due})
-        while True:
-            if due is not None:
-                await self._pause(due)
-            while failures and not self._is_cancelled and (take_start := self._journal.claim.take_start):
-                if (again_at := await self._ask_cluster(take_start)) is None:
-                    await self._check()
-                    break
-                await self._pause(again_at)
-            if self._is_cancelled:
-                return await self._save(self._record or self._base)
-            began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
-            began |= {TIMED: True} if policy.timeout else {}
-            if policy.once or not (self._runs_alone() and self._journal.begin_without_save(self.key, began)):
-                await self._save(began)
-            ended = None if self._is_cancelled else await self._make_attempt(began)
-            if ended is None:
-                return await self._save({**self._base, "failures": failures})
-            value, error = ended
-            failures += 1
-            is_last = error is None or bool(execution.culprits(error)) or not policy.repeats(error, failures)
-            if error is not None:
-                await self._stop_if_interrupted(error, is_last=is_last)
-            if not is_last:
-                await self._read_clock()
-            if error is None or is_last or self._is_cancelled:
-                self._error = error
-                return await self._finish(began, self._ended(value, error, began))
-            log.warning("run %r: attempt %d of step %r failed, retrying: %s", execution.id, failures, self.key, describe(error))
-            if self._attempt and self._attempt.output:
-                self._attempt.output.reset()
-            due = execution.clock() + policy.pause_after(failures, error)
-            await self._finish(began, {**self._base, "failures": failures, "last": describe(error), "next": due})
-            if policy.replays:
-                execution.is_to_replay = True
-                execution.stop()
-
-    async def _read_clock(self) -> None:
-        """Make the run's clock include every jump of a test clock, before a deadline counts from it."""
-        if self._execution.clock.cluster.is_test:
-            await self._block(self._execution.clock.read)
-
-    def _runs_alone(self) -> bool:
-        """Report whether no step runs beside this one. In a replay, such a step may be about to restore its recorded outcome."""
-        with self._execution.lock:
-            return all(key == self.key or self.key.startswith(f"{key} / ") for key in self._execution.running)
-
-    async def _await_source(self, wait: Wait) -> None:
-        """Wait for a message or a child until the step has an outcome or is cancelled, and record that."""
-        execution, ended = self._execution, None
-        try:
-            record = self._record or {}
-            fields = await self._ask_cluster(lambda: wait.prepare(record))
-            self._base |= fields
-            is_new = "again" in record or any(record.get(name) != fields[name] for name in fields)
-            if is_new and not self._is_cancelled and not (wait.source == MESSAGES and wait.is_ready()):
-                await self._save(dict(self._base))
-            if not self._is_cancelled:
-                fields = await self._ask_cluster(wait.begin)
-                self._base |= fields
-                self._journal.put(self.key, {**(self._record or self._base), **fields})
-            with parked() if self._outer else contextlib.nullcontext():  # the step around this one keeps its thread
-                while not (ended or self._is_cancelled):
-                    await self._pause(wait.due)
-                    await self._ask_cluster(wait.poll)
-                    with self._journal.changing:
-                        if not self._is_cancelled and (result := wait.take()):
-                            self._journal.put(self.key, ended := {**self._ended(None, None, {}), **result}, last=True)
-        except Exception as error:
-            self._error, ended = error, None if self._is_cancelled else self._ended(None, error, {})
-        if ended is None:
-            await self._ask_cluster(lambda: cancel_abandoned(execution, [self.key]))
-        await self._save(ended or self._record or self._base)
-        if not self._is_cancelled and (doubt := self._in_doubt_question(self._record or {})):
-            execution.decide(doubt)
+    async def _read_clock(self) -> float:
+        """Return the time from which a deadline counts. It includes every jump of a test clock."""
+        clock = self._execution.clock
+        return await self._block(clock.read) if clock.cluster.is_test else clock()
 
     async def _ask_cluster(self, call: Callable[[], T]) -> T:
         return await self._block(lambda: self._execution.persist(call))
 
-    async def _pause(self, due: float) -> None:
+    async def _await_timer(self, due: float | None, failures: int) -> None:
+        execution = self._execution
+        if self._attempt and self.policy.replays:
+            execution.is_to_replay = True
+            execution.stop()
+        await self._pause(execution.clock() + self.policy.pause_after(failures) if due is None else due)
+        while failures and not self._is_cancelled and (take_start := self._journal.claim.take_start):
+            if (again_at := await self._ask_cluster(take_start)) is None:
+                await self._check()
+                break
+            await self._pause(again_at)
+
+    async def _pause(self, due: float, wait: Wait | None = None) -> None:
         if self._is_cancelled:
             return
-        wait = self._call.wait
-        with contextlib.closing(self._execution.pause(self.key, due, wait)) as pause:
-            for seconds in pause:
-                with wait.mailbox.watching(wait) if wait else contextlib.nullcontext(Future[None]()) as changed:
-                    await self._idle(seconds, changed)
+        pause = Pause(self.key, due, wait, (asyncio.get_running_loop(), self._scope) if self._is_async else None)
+        parking = parked() if wait and self._outer else contextlib.nullcontext()  # the step around this one keeps its thread
+        with parking, contextlib.closing(self._execution.pause(pause)) as waits:
+            for seconds in waits:
+                self._woken = pause.woken
+                with wait.mailbox.watching(wait, pause.woken) if wait else contextlib.nullcontext():
+                    await self._idle(seconds, pause.woken)
                 if self._is_cancelled:
                     return
         await self._check(is_interrupted=due > self._execution.clock())
 
-    async def _idle(self, seconds: float, until: Future[None]) -> None:
+    async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         await self._wait(until, seconds)
+
+    async def _call_once(self, began: Record) -> events.Event | None:
+        """Make an attempt, and classify its end by the step's policy."""
+        execution, failures = self._execution, began["failures"] + 1
+        if (ended := await self._make_attempt(began)) is None:
+            return None
+        value, error = ended
+        if error is not None:
+            is_last = bool(execution.culprits(error)) or not self.policy.repeats(error, failures)
+            await self._stop_if_interrupted(error, is_last=is_last)
+            now = 0 if is_last else await self._read_clock()
+            if not (is_last or self._is_cancelled):
+                log.warning("run %r: attempt %d of step %r failed, retrying: %s", execution.id, failures, self.key, describe(error))
+                if self._attempt and self._attempt.output:
+                    self._attempt.output.reset()
+                return events.AttemptFailed(describe(error), now + self.policy.pause_after(failures, error))
+        self._error = error
+        return events.Ended(self._attachment() | self._outcome_of(value, error))
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
         """Stop without an outcome if a shutdown may have caused an error. The next owner treats the attempt as after a crash."""
@@ -448,8 +329,8 @@ class Step:
             ended = await self._invoke()
         attempt = self._attempt
         error = ended[1] if isinstance(ended, tuple) else None
-        if attempt.replay and error is not None:
-            execution.forget_cancellations(error, attempt.replay)
+        if attempt.scope and error is not None:
+            execution.forget_cancellations(error, attempt.scope)
         if ended is None:
             return None
         if isinstance(ended, Future):  # the call has timed out, and may continue
@@ -468,44 +349,32 @@ class Step:
                 return None, failure
         return ended
 
-    def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
-        """Return the record of an outcome."""
-        record = {**self._base, **self._order(), **({"failures": began["failures"]} if began.get("failures") else {})}
-        if began and self.policy.attach and (attached := self.policy.attach()) is not None:
-            record["attached"] = attached
+    def _attachment(self) -> Record:
+        attached = self.policy.attach() if self.policy.attach else None
+        return {} if attached is None else {"attached": attached}
+
+    def _outcome_of(self, value: Any, error: BaseException | None) -> Record:
+        """Return the recorded form of a value or an error."""
+        execution = self._execution
         if error is not None:
-            inner = sorted(self._execution.culprits(error))
-            record |= {"once": True} if self.policy.once else {}
-            record |= {STREAMED: self._execution.streamed} if self._execution.streamed else {}
-            packed = pack_error(error, keep_subclasses=self._journal.format == FORMAT)
-            return {**record, "error": packed, **({"inner": inner} if inner else {})}
+            extras = {"inner": sorted(execution.culprits(error)), STREAMED: execution.streamed}
+            packed = pack_error(error, keep_subclasses=self._journal.format >= 3)
+            return {"error": packed, **{name: extra for name, extra in extras.items() if extra}}
         try:
-            return {**record, **self._execution.values.pack("result", value, f"the result of step {self.key!r}")}
+            return execution.values.pack("result", value, f"the result of step {self.key!r}")
         except Invalid as refusal:
-            return {**began, **record, "unkept": printable(refusal.detail)}
+            return {"unkept": printable(refusal.detail)}
 
-    def _order(self) -> dict[str, Any]:
-        """Return the fields by which a replay delivers the outcome at the same point of the program."""
-        last = self._replay.last_reached
-        return {"after": list(last)} if last and last[0] != self.key and self._moves_to_end else {}
-
-    async def _finish(self, began: dict[str, Any], record: dict[str, Any]) -> None:
-        """Save how an attempt has ended."""
+    async def _save(self, command: commands.Save) -> None:
+        """Save the journal. Stop unless this process still owns the run afterwards."""
+        if self._scope.shared.has_progressed:
+            fire(self._execution.progressed)
         try:
-            await self._save(record)
+            await self._block(functools.partial(self._commit, has_result="result" in command.record))
         except Stopped:
-            if "last" not in record:
-                await self._wait(in_thread(record_outcome, self._journal, self.key, began["began"], record), None)
+            if command.attempt:
+                await self._wait(in_thread(record_outcome, self._journal, self.key, command.attempt, command.record), None)
             raise
-        if not self._is_cancelled and (doubt := self._in_doubt_question(saved := self._record or {})):
-            self._execution.decide(doubt, error=Invalid(saved["unkept"]))
-
-    async def _save(self, record: dict[str, Any]) -> None:
-        """Save a record. Stop unless this process still owns the run afterwards."""
-        self._journal.put(self.key, record, last=self._moves_to_end and has_outcome(record))
-        if has_outcome(record) or (self._is_cancelled and "began" not in record):
-            self._execution.note_outcome(self.key)
-        await self._block(functools.partial(self._commit, has_result="result" in record))
 
     def _commit(self, *, has_result: bool) -> None:
         with self._execution.saving():
@@ -514,7 +383,9 @@ class Step:
             except TooLarge:
                 if not has_result:
                     raise
-                self._journal.put(self.key, {**self._base, "unkept": f"the result of step {self.key!r} is too large for the run"})
+                self._journal.put(
+                    self.key, {**self._state.base, "unkept": f"the result of step {self.key!r} is too large for the run"}
+                )
                 self._journal.save()
             self._journal.claim.confirm()
 
@@ -524,14 +395,15 @@ class Step:
         if error is not None and self._execution.may_be_shutdown(error):
             return
         if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
-            record_outcome(self._journal, self.key, began["began"], self._ended(value, error, began))
+            record = record_of(self._state, self._attachment() | self._outcome_of(value, error), began)
+            record_outcome(self._journal, self.key, began["began"], record)
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
-        execution, record = self._execution, self._record or {}
-        if self._is_passed:
+        execution, record = self._execution, self._state.record
+        if self._state.is_passed:
             return None
-        if previous.get() is not None and not self._call.sleep:
+        if previous.get() is not None and "sleep" not in self._state.base:
             previous.set(self.key)
         if self.policy.restore and "attached" in record:
             self.policy.restore(record["attached"])
@@ -544,10 +416,15 @@ class Step:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
         execution.note_error(self.key, error)
-        self._replay.last_cancelled = []  # this error did not cause those cancellations
+        self._scope.last_cancelled = []  # this error did not cause those cancellations
         raise error
 
+    def _note_branch(self) -> None:
+        if attempt := inside.get():
+            attempt.branch = branch_of_caller()
+
     def _plain_call(self) -> Ended:
+        self._note_branch()
         try:
             return self._call.function(*self._call.args, **self._call.kwargs), None
         except BaseException as error:

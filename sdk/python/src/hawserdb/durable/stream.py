@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from .._engine.journal import STREAMED
 from .._scheduler import blocking
 from .._stream_writer import Output, StreamWriter, encode_chunk
 from .._waits import block
@@ -14,7 +15,6 @@ from ..agent import Agent
 from ..errors import Invalid, OwnershipLost
 from .claim import log
 from .execution import Attempt, Execution, inside, previous
-from .journal import FORMAT, STREAMED
 
 if TYPE_CHECKING:
     from .journal import Journal
@@ -121,6 +121,6 @@ def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) ->
     if record:
         may_have_chunks = "began" in record or STREAMED in journal.about
     else:  # an attempt that began without a save leaves no record if its process dies
-        may_have_chunks = journal.format == FORMAT and journal.about.get("starts", 0) > 1
+        may_have_chunks = journal.format >= 3 and journal.about.get("starts", 0) > 1
     if may_have_chunks:
         Output(stream_of(journal).writer, key).reset()

@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .keys import short_digest
+from .._engine.journal import short_digest
 
 MAX_RECORDED = 10  # timers after each step; a branch that polls would otherwise fill the journal
 MAX_RECENT = 16  # recorded timers that every save repeats; older ones move into the record of a step
@@ -36,6 +36,7 @@ class _Timer:
     due: float  # on the run's clock
     callback: Callable[[], object]
     call_later: Callable[[float, Callable[[], None]], asyncio.TimerHandle]
+    number: int
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
     is_recorded: bool = False
@@ -62,7 +63,9 @@ class Timers:
         self._counts: collections.Counter[str] = collections.Counter()
         self._timers: list[_Timer] = []
         self._prune_at = MAX_RECORDED
-        self._around_pauses: list[_Timer] = []
+        self._number = self._before_pause = 0  # the number of the newest timer, and of the newest one at the last pause
+        self.fired = 0
+        """How many of the timers that outlast a suspension have fired."""
         self._last_delivery = 0.0
 
     def now(self) -> float:
@@ -76,7 +79,10 @@ class Timers:
         self._counts[follows] += 1
         name = f"{short_digest(follows)} {self._counts[follows]}" if self._counts[follows] <= MAX_RECORDED else ""
         delay = round(when - loop_time(), 3)
-        timer = _Timer(name, delay, self.now() + delay, callback, lambda seconds, call: call_at(loop_time() + seconds, call))
+        self._number += 1
+        timer = _Timer(
+            name, delay, self.now() + delay, callback, lambda seconds, call: call_at(loop_time() + seconds, call), self._number
+        )
         timer.handle = call_at(when, lambda: self._expire(timer))
         due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(name, (None, 0))
         if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
@@ -131,19 +137,26 @@ class Timers:
 
     def note_pause(self) -> None:
         """Make the pending timers outlast a suspension of the run. Later timers do not, so that polling keeps no run awake."""
-        self._around_pauses = [timer for timer in self._pending() if timer.name]
+        self._before_pause = self._number
 
-    def count_fired(self) -> int:
-        """Return how many of the timers that outlast a suspension have fired."""
-        return sum(timer.has_fired for timer in self._around_pauses)
+    def _outlasts(self, timer: _Timer) -> bool:
+        return bool(timer.name) and timer.number <= self._before_pause
+
+    def has_pending(self) -> bool:
+        """Report whether any timer is set."""
+        return any(timer.is_pending for timer in reversed(self._timers))
+
+    def has_transient(self) -> bool:
+        """Report whether a timer is set that a suspension would lose."""
+        return not all(map(self._outlasts, self._pending()))
 
     def seconds_left(self) -> float:
         """Return the seconds until the first timer that outlasts a suspension."""
-        return min((timer.due - self.now() for timer in self._around_pauses if timer.is_pending), default=math.inf)
+        return min((timer.due - self.now() for timer in self._pending() if self._outlasts(timer)), default=math.inf)
 
     def suspend(self, since: float, until: float) -> None:
         """Record the pending timers, and the times of the wall clock between which the run's clock continues without a process."""
-        if timers := [timer for timer in self._around_pauses if timer.is_pending]:
+        if timers := [timer for timer in self._pending() if self._outlasts(timer)]:
             for timer in timers:
                 timer.is_recorded = True
                 self._record(timer, timer.due)
@@ -178,6 +191,7 @@ class Timers:
     def _fire(self, timer: _Timer) -> None:
         if timer.is_pending:
             timer.has_fired = True
+            self.fired += self._outlasts(timer)
             if timer.name and not timer.is_recorded:
                 self._record(timer, self.now())
             timer.callback()

@@ -14,6 +14,7 @@ from concurrent.futures import Future
 
 from .. import _state
 from .._batch import SaveBatcher
+from .._engine.journal import CHANGED
 from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, checked_grace, postpone
 from ..calls import in_thread
 from ..client import Hawser
@@ -25,7 +26,7 @@ from .claim import log
 from .control import cancel_children
 from .execution import Execution
 from .futures import fire
-from .journal import CANCELLED, CHANGED, OPEN, PREFIX, STATUS, WAITING, Journal, limit_labels, values_of, wake_of
+from .journal import CANCELLED, OPEN, PREFIX, STATUS, WAITING, Journal, limit_labels, values_of, wake_of
 from .loops import run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters

@@ -408,6 +408,7 @@ class WorkflowFunction(Generic[P, R]):
         propagate_cancellation(journal)
         if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
             runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
+            journal.code = self._code[:8]
             resume(self._function, journal, on_begin, runner, retry=retry)
 
 

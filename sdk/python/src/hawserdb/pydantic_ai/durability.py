@@ -114,7 +114,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             return Steps(self, self._run, name, self._counts)
         run = current.get()
         assert run  # noqa: S101
-        begun = _begun.setdefault(run.sync._execution.scope()[0], collections.Counter())
+        begun = _begun.setdefault(run.sync._execution.scope(), collections.Counter())
         begun[name] += 1
         return Steps(self, run, f"{name} #{begun[name]}" if begun[name] > 1 else name, collections.Counter())
 

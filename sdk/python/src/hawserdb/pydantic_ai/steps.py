@@ -61,7 +61,7 @@ class Steps:
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind. Nested steps have their own counters, because a replay skips them."""
-        key = self.run.sync._execution.scope()[1], kind
+        key = self.run.sync._execution.scope().outer, kind
         self.counts[key] += 1
         return f"{self.name}: {kind} {self.counts[key]}"
 
