@@ -5,6 +5,7 @@
 // config before it calls a checkpointer or a callback, so this module wraps the method that does so.
 
 import type { RunnableConfig } from "@langchain/core/runnables";
+import { Pregel as Installed } from "@langchain/langgraph/pregel";
 import { CannotResume } from "./errors.js";
 
 export const sides = ["before", "after"] as const;
@@ -59,6 +60,15 @@ export class Breakpoints {
 /** Returns the breakpoints of the graph that has passed a config to its checkpointer, if they are known. */
 export function breakpointsOf(config: RunnableConfig): Breakpoints | undefined {
   return (config as { [breakpointsKey]?: Breakpoints })[breakpointsKey];
+}
+
+/** Makes `breakpointsOf` work for the graphs of the copy of LangGraph that this package imports, also if they are not tracked. */
+export function exposeInstalledBreakpoints(): void {
+  try {
+    exposeBreakpoints(Object.assign(Object.create(Installed.prototype), { channels: {} }));
+  } catch {
+    // The saver still works with this release. Its requests record that their breakpoints are unknown, and are not resumed.
+  }
 }
 
 /** Makes `breakpointsOf` work for a compiled graph, and for all other graphs and subgraphs of the same copy of LangGraph. */

@@ -49,6 +49,8 @@ export interface Request {
   breakpoints?: { [side in Side]?: string[] };
   /** The sides on which the call has replaced the compiled breakpoints. */
   overrides?: Side[];
+  /** Set if the saver could not read the breakpoints. Python cannot decode such a request, and declines it too. */
+  unknown_breakpoints?: boolean;
   /** The answers that the run has received, by the ids of their interrupts. */
   answers?: Fields;
   context?: unknown;
@@ -77,6 +79,7 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
     }
   }
   const breakpoints = breakpointsOf(given);
+  if (!breakpoints) request.unknown_breakpoints = true;
   const tags = given.tags?.filter((tag) => !breakpoints?.graphTags.includes(tag));
   if (tags?.length) config.tags = tags;
   const durability = given.durability ?? (given.checkpointDuring === false ? "exit" : undefined);
@@ -97,11 +100,13 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
 export async function loadRequest(codec: Codec, record: Record): Promise<Request> {
   if (!record.request)
     throw new CannotResume("the run's arguments are unknown, because the saver was of release 0.3.0 or earlier");
-  try {
-    return (await codec.load(record.request)) as Request;
-  } catch (cause) {
+  const request = (await codec.load(record.request).catch((cause) => {
     throw new CannotResume("this process cannot decode the run's arguments", { cause });
+  })) as Request;
+  if (request.unknown_breakpoints) {
+    throw new CannotResume("the run's breakpoints are unknown, because its graph did not come from saver.track");
   }
+  return request;
 }
 
 /** Returns the config that resumes a request on a thread. */

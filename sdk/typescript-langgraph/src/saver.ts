@@ -25,7 +25,7 @@ import {
 import { type Agent, type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
-import { breakpointsOf, exposeBreakpoints } from "./breakpoints.js";
+import { breakpointsOf, exposeBreakpoints, exposeInstalledBreakpoints } from "./breakpoints.js";
 import { connect } from "./connection.js";
 import { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
 import {
@@ -110,6 +110,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     if (writers !== "any" && writers !== "one") throw new TypeError(`writers must be "any" or "one", not ${writers}`);
     if (!prefix) throw new TypeError('the prefix must not be empty: use a name such as "langgraph"');
     if (!(ttl >= 500 && ttl <= 3_600_000)) throw new TypeError(`ttl must be between 500 and 3600000 ms, not ${ttl}`);
+    exposeInstalledBreakpoints();
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
@@ -177,7 +178,8 @@ export class HawserSaver extends BaseCheckpointSaver {
    * graph, it yields only the threads of graphs with that name. No other process gets a thread until
    * the loop continues: `for await (const config of saver.unfinished()) await graph.invoke(null,
    * config)`. The config is that of the crashed run, and a run with it never passes a breakpoint.
-   * That run throws `CannotResume` if it lacks a value or a context that is not stored. If threads appear to be running, the loop waits a second longer than `ttl`.
+   * That run throws `CannotResume` if it lacks a value or a context that is not stored. If threads
+   * appear to be running, the loop waits a second longer than `ttl`.
    */
   unfinished(graph?: Graph): AsyncGenerator<RunnableConfig> {
     return unfinished(this.#threads, graph);
