@@ -53,13 +53,18 @@ class ModelCalls:
 
 
 class TokenHandler(BaseCallbackHandler):
-    """Makes chat models stream. ``find`` selects the step for the metadata of a call, or returns None to ignore the call."""
+    """Makes chat models stream. ``find`` selects the step for the metadata of a call, or returns None to ignore the call.
+
+    ``on_hidden`` receives the whole text of each model that has the tag ``nostream``.
+    """
 
     run_inline = True  # keeps the order of tokens in async programs
     raise_error = True
 
-    def __init__(self, find: Callable[[Mapping[str, Any]], ModelCalls | None]) -> None:
-        self._find = find
+    def __init__(
+        self, find: Callable[[Mapping[str, Any]], ModelCalls | None], on_hidden: Callable[[str], None] | None = None
+    ) -> None:
+        self._find, self._on_hidden = find, on_hidden
         self._calls: dict[UUID, ModelCalls] = {}
 
     def tap_output_iter(self, run_id: UUID, output: Any) -> Any:
@@ -79,10 +84,13 @@ class TokenHandler(BaseCallbackHandler):
         if calls := self._calls.get(run_id):
             calls.add(run_id, _text_of(chunk) if chunk else token if isinstance(token, str) else "")
 
-    def on_llm_end(self, response: LLMResult, *, run_id: UUID, **_: Any) -> None:
+    def on_llm_end(self, response: LLMResult, *, run_id: UUID, **options: Any) -> None:
         """Stream the rest of the text. That is the whole text if the model cannot stream."""
+        text = "".join(_text_of(choices[0]) for choices in response.generations if choices)
         if calls := self._calls.pop(run_id, None):
-            calls.end(run_id, "".join(_text_of(choices[0]) for choices in response.generations if choices))
+            calls.end(run_id, text)
+        elif self._on_hidden and NO_STREAM in (options.get("tags") or ()):
+            self._on_hidden(text)
 
     def on_llm_error(self, error: BaseException, *, run_id: UUID, **_: Any) -> None:
         """Discard the text of a failed call."""

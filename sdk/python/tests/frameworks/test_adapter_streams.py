@@ -16,7 +16,7 @@ from agents.testing import ScriptedModel, assistant_message
 from continuing import finish
 from graphs import at
 from langchain.agents import create_agent
-from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 from pydantic_ai.models.function import FunctionModel
 from streamed import read, shown, trace
@@ -153,8 +153,8 @@ def test_a_graph_streams_its_nodes_and_resets_a_retry(saver, is_async, durabilit
     else:
         graph.invoke(QUESTION, at(), durability=durability)
     events = events_of(saver, 2)
-    assert trace(events) == ["Plan. ", "a ", "<reset>", "a ", "po\nem", "<commit>", "<commit>"]
-    assert [event.step for event in events[-2:]] == ["plan 1", "answer 2 / write 1"]
+    assert trace(event for event in events if event.type != "commit") == ["Plan. ", "a ", "<reset>", "a ", "po\nem"]
+    assert [event.step for event in events if event.type == "commit"] == ["plan 1", "answer 2 / write 1"]
 
 
 def test_a_thread_that_is_taken_over_shows_its_text_once(hawser, saver):
@@ -164,19 +164,19 @@ def test_a_thread_that_is_taken_over_shows_its_text_once(hawser, saver):
     assert process.exitcode == -signal.SIGKILL
     graph = chat(saver, Scripted(answers=[["a poem"], [" Next. "], ["More."]]))
     with saver.resume(graph):
-        assert trace(events_of(saver, 1)) == ["Plan. ", "a po", "<reset>", "a poem", "<commit>"]
+        assert trace(events_of(saver, 2)) == ["Plan. ", "<commit>", "a po", "<reset>", "a poem", "<commit>"]
     graph.invoke(QUESTION, at())
-    assert shown(events_of(saver, 3)) == "Plan. a poem Next. More."
+    assert shown(events_of(saver, 4)) == "Plan. a poem Next. More."
 
 
-def test_parallel_tasks_hidden_models_and_interrupts(saver):
+def test_a_graph_without_messages_shows_its_parallel_tasks(saver):
     def write(state):
         Scripted(answers=[["secret"]], tags=["nostream"]).invoke("Think!")
         Scripted(answers=[[state["name"], "."]], disable_streaming=True).invoke("Write!")
         if state["name"] == "b":
             interrupt("Good?")
 
-    builder = StateGraph(MessagesState).add_node("write", write)
+    builder = StateGraph(dict).add_node("write", write)
     graph = builder.add_conditional_edges(START, lambda _: [Send("write", {"name": name}) for name in "ab"]).compile(saver)
     graph.invoke(QUESTION, at())
     graph.invoke(Command(resume="yes"), at())

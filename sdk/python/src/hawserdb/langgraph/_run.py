@@ -34,6 +34,7 @@ from .labels import label_of
 from .record import Record, Value
 
 if TYPE_CHECKING:
+    from ._stream import GraphStream
     from ._takeover import Takeover
 
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
@@ -67,6 +68,7 @@ class Run:
         self._saves_command = False  # whether the run begins by saving the writes of a Command
         self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
         self._ended_tasks: tuple[str, dict[str, str]] = "", {}  # a checkpoint, and the first channel that each task has written
+        self.stream: GraphStream | None = None
         self.lock: Hold | None = None
         """The lock of ``writers="one"``."""
         self.hold: Hold | None = None
@@ -199,8 +201,8 @@ class Run:
             return False
         return tasks <= {*ended, *(write.task for write in record.writes if write.index >= 0)}
 
-    def begin(self) -> None:
-        """Register the run after ``prepare``."""
+    def begin(self, record: Record | None) -> None:
+        """Register the run after ``prepare``. It starts at ``record``."""
         if self._has_begun or not self._loop:
             return
         self._has_begun = True
@@ -221,6 +223,8 @@ class Run:
             elif self.hold and self._origin and not self._saves_command:  # a node may run before LangGraph saves anything
                 is_newest = self._origin == log.newest
                 log.relabel(at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None)
+            if self.stream and not self._has_ended:
+                self.stream.begin(record, continues=bool(self._origin))
         finally:
             if self._has_ended:  # the run was cancelled while this thread was waiting for a node
                 self.finish()
@@ -335,7 +339,8 @@ class Run:
             if self._has_ended and self in status.runs:
                 status.runs.remove(self)
             if self.hold and not was_idle and not (self.is_takeover and self.is_superseded) and not status.active():
-                self._was_running = bool(status.lease)
+                stopped = status.stopped_at(self._log.newest) if self.stream else None
+                self._was_running, labels = bool(status.lease and not stopped), stopped or labels
                 if status.lease:
                     self._unsaved = labels
                 status.stop(self._log.newest, labels if status.lease else status.labels(self._log.newest))
@@ -387,13 +392,19 @@ class _End(BaseCallbackHandler):
 
     def on_chain_end(self, *_: Any, **__: Any) -> None:
         """End the run."""
-        if self.run.end(None):
-            self.run.finish()
+        self._end(None)
 
     def on_chain_error(self, error: BaseException, **_: Any) -> None:
         """End the run."""
-        if self.run.end(error):
-            self.run.finish()
+        self._end(error)
+
+    def _end(self, error: BaseException | None) -> None:
+        try:
+            if self.run.stream:
+                self.run.stream.end(error)
+        finally:
+            if self.run.end(error):
+                self.run.finish()
 
 
 class _AsyncEnd(AsyncCallbackHandler):
@@ -406,10 +417,16 @@ class _AsyncEnd(AsyncCallbackHandler):
 
     async def on_chain_end(self, *_: Any, **__: Any) -> None:
         """End the run."""
-        if self.run.end(None):
-            await _call(self.run.finish)
+        await self._end(None)
 
     async def on_chain_error(self, error: BaseException, **_: Any) -> None:
         """End the run."""
-        if self.run.end(error):
-            await _call(self.run.finish)
+        await self._end(error)
+
+    async def _end(self, error: BaseException | None) -> None:
+        try:
+            if self.run.stream:
+                await _call(self.run.stream.end, error, always=True)
+        finally:
+            if self.run.end(error):
+                await _call(self.run.finish)

@@ -4,7 +4,8 @@
 """Derives the labels that report whether a thread has a run in progress. The TypeScript package writes the same labels.
 
 Every save of a run carries the id of a lease, and the save of its last checkpoint omits that id. If the lease ends
-first, the cluster makes the thread due. A run that ends normally therefore needs no additional save.
+first, the cluster makes the thread due. A run that ends normally therefore needs no additional save. A run that
+streams keeps its lease until the stream equals the thread, so that a takeover sends the events that a crash has lost.
 """
 
 from __future__ import annotations
@@ -50,6 +51,11 @@ class ThreadStatus:
         """Use ``labels`` instead of a run's labels for as long as ``id`` is the newest checkpoint."""
         self._stop = id, labels
 
+    def stopped_at(self, id: str) -> dict[str, str] | None:  # noqa: A002
+        """Return the labels from ``stop`` if they apply to a checkpoint."""
+        stop = self._stop
+        return stop[1] if stop and stop[0] == id else None
+
     def advance(self, parent: str, id: str) -> None:  # noqa: A002
         """Keep the status of a cancelled run for a checkpoint that the run had already queued."""
         if self._stop == (parent, {STATUS: CANCELLED}):
@@ -68,9 +74,10 @@ class ThreadStatus:
     def labels(self, newest: str, request: Value | None = None) -> dict[str, str]:
         """Return the labels for the next version, whose newest checkpoint has the id ``newest`` and stores ``request``."""
         with self.lock:
-            if self._stop and self._stop[0] == newest:
-                return self._stop[1]
-            if not (run := self.active()):
+            run, stopped = self.active(), self.stopped_at(newest)
+            if stopped is not None and not (run and run.stream and STATUS in stopped):
+                return stopped
+            if not run:
                 return {}
             labels = run.labels(newest)
             self.lease = labels[LEASE]

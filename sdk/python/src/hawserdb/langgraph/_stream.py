@@ -1,50 +1,47 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Streams the text of a graph's models to the output stream of its thread. Each task of a node is a step of that stream."""
+"""Streams the text of a run's models as a preview, and has the stream reconciled with each checkpoint of the run."""
 
 from __future__ import annotations
 
+import functools
+import math
 import threading
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
 from langchain_core.callbacks import BaseCallbackHandler
-from langgraph.errors import GraphBubbleUp, GraphInterrupt
+from langgraph.errors import GraphBubbleUp, GraphInterrupt, GraphRecursionError, ParentCommand
 from langgraph.types import Command
 
 from .._langchain_tokens import ModelCalls, TokenHandler
 from .._lease import now
 from .._scheduler import blocking
 from .._stream_writer import Output, StreamWriter
-from .._text_stream import TextStream
 from .._waits import block
 from ..agent import Agent
+from ._reconcile import LINGER, NamedText, Reconciler
+from ._shown import digest_of
+from ._status import DONE, LEASE, STATUS, WAITING
 from ._thread import CheckpointLog
 from .caller import Loop
+from .record import Record
+
+if TYPE_CHECKING:
+    from ._run import Run
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task
-LINGER = 30.0  # seconds for which an append is retried during an outage
 MAX_WAIT, POLL = 600.0, 0.01  # seconds for which chunks wait for the first checkpoint of a thread, and between two checks
 
 
-class _Task(TextStream):
+class _Task(NamedText):
     """One attempt of a node."""
 
     def __init__(self, writer: StreamWriter, name: str) -> None:
-        super().__init__()
-        self.name = name
-        self.output, self.calls = Output(writer, name), ModelCalls(self)
-
-    def _add(self, data: bytes) -> None:
-        self.output.check()
-        self.output.add(data)
-
-    def _reset(self) -> None:
-        if not self.output.is_closed:  # otherwise the next attempt may have begun
-            self.output.reset()
-            self.output = Output(self.output.writer, self.name)
+        super().__init__(writer, name)
+        self.calls = ModelCalls(self)
 
 
 class GraphStream(BaseCallbackHandler):
@@ -53,17 +50,31 @@ class GraphStream(BaseCallbackHandler):
     raise_error = True
     ignore_llm = ignore_chat_model = ignore_agent = ignore_retriever = ignore_custom_event = True
 
-    def __init__(self, log: CheckpointLog, loop: Loop) -> None:
-        self._log, self._root = log, loop.manager.run_id
+    def __init__(self, run: Run, log: CheckpointLog, loop: Loop, reconciler: Reconciler) -> None:
+        self._run, self._log, self._reconciler = run, log, reconciler
+        self._has_input = loop.input is not None
         self._is_resumed = loop.input is None or isinstance(loop.input, Command)
         self._writer = StreamWriter(self._agent, LINGER)
+        self._first: str | None = None  # the thread's newest checkpoint when the run began
+        self._is_paused = False  # whether a task has stopped, and a later run will continue it
         self._has_ended = threading.Event()
         self._lock = threading.Lock()  # guards the collections below
         self._tasks: dict[str, _Task] = {}  # the running tasks, by namespace
         self._namespaces: dict[UUID, str] = {}  # of the running tasks
         self._finished: dict[str, Output] = {}  # of the tasks that have streamed and succeeded, by name
-        loop.manager.handlers = [*loop.manager.handlers, self]
-        loop.manager.inheritable_handlers = [*loop.manager.inheritable_handlers, self, TokenHandler(self._calls_of)]
+        tokens = TokenHandler(self._calls_of, lambda text: reconciler.withheld.add(digest_of(text)))
+        loop.manager.inheritable_handlers = [*loop.manager.inheritable_handlers, self, tokens]
+
+    def begin(self, record: Record | None, *, continues: bool) -> None:
+        """Reconcile the stream with the checkpoint at which the run starts, before any task streams."""
+        self._first = self._log.newest
+        if record:
+            self._reconciler.begin(record, continues=continues, has_input=self._has_input)
+
+    def on_saved(self, id: str) -> None:  # noqa: A002
+        """Reconcile the stream with a checkpoint of the root graph."""
+        block(self._writer.flush())
+        self._reconciler.advance(id, functools.partial(self._run.check, refresh=True))
 
     def _calls_of(self, metadata: Mapping[str, Any]) -> ModelCalls | None:
         task = self._tasks.get(metadata.get(NAMESPACE, ""))
@@ -77,7 +88,8 @@ class GraphStream(BaseCallbackHandler):
                 pass
             if log.status.is_in_doubt:
                 log.refresh()
-        log._check_superseded()
+        if self._run.is_superseded:
+            self._run.give_way()
         return log.agent
 
     def on_chain_start(self, *_: Any, run_id: UUID, metadata: Mapping[str, Any] | None = None, **options: Any) -> None:
@@ -99,17 +111,14 @@ class GraphStream(BaseCallbackHandler):
         return outer and f"{self._prefix(outer)}{outer.rpartition('|')[2].partition(':')[0]} / "
 
     def on_chain_end(self, *_: Any, run_id: UUID, **options: Any) -> None:
-        """End a task or the run."""
+        """End a task."""
         self._end(run_id, None)
 
     def on_chain_error(self, error: BaseException, *, run_id: UUID, **options: Any) -> None:
-        """End a task or the run."""
+        """End a task."""
         self._end(run_id, error)
 
     def _end(self, run_id: UUID, error: BaseException | None) -> None:
-        if run_id == self._root:
-            self._end_run(error)
-            return
         with self._lock:
             task = self._tasks.pop(self._namespaces.pop(run_id, ""), None)
         if task:
@@ -118,10 +127,12 @@ class GraphStream(BaseCallbackHandler):
     def _end_task(self, task: _Task, error: BaseException | None) -> None:
         output = task.output
         output.is_closed = True
-        if not output.has_chunks:
-            return
         if error and not isinstance(error, GraphBubbleUp):  # interrupts and commands to a parent graph are not failures
-            output.reset()
+            self._discard(task)
+            return
+        if error and not isinstance(error, ParentCommand):
+            self._is_paused = True
+        if not output.has_chunks:
             return
         if self._log.agent.head:
             block(self._writer.flush())  # LangGraph saves the task's writes next, and then never repeats the task
@@ -130,20 +141,48 @@ class GraphStream(BaseCallbackHandler):
             with self._lock:
                 self._finished[task.name] = output
 
-    def _end_run(self, error: BaseException | None) -> None:
-        """Commit the finished tasks, whose writes are saved by now, and wait until all events are stored."""
+    def _discard(self, task: _Task) -> None:
+        """Reset a task. Also reset its subgraphs, if a checkpoint can restore the text of the nodes that do not run again."""
+        with self._lock:
+            names = [name for name in self._finished if self._reconciler.has_messages and name.startswith(task.name + " / ")]
+            outputs = [task.output, *map(self._finished.pop, names)]
+        for output in outputs:
+            output.is_closed = True
+            if output.has_chunks:
+                output.reset()
+
+    def end(self, error: BaseException | None) -> None:
+        """Reconcile the stream with the thread, whose writes are saved by now, and wait until all events are stored."""
+        if self._has_ended.is_set() or self._first is None:
+            return
         self._has_ended.set()
         with self._lock:
-            abandoned, finished = [*self._tasks.values()], [] if error else [*self._finished.values()]
+            abandoned = [*self._tasks.values()]
         for task in abandoned:
-            if task.output.has_chunks:
-                task.output.reset()
-            task.output.is_closed = True
-        for output in finished:
-            output.commit()
+            self._discard(task)
+        if not error and not self._reconciler.has_messages:  # no checkpoint covers the tasks beside an interrupt
+            for output in self._finished.values():
+                if not (step := self._log.shown.steps.get(output.step)) or not step.is_committed:
+                    output.commit()
         block(self._writer.flush())
-        for output in finished:
-            output.check()
+        status = (self._log.status.stopped_at(self._log.newest) or {}).get(STATUS)
+        if not error or isinstance(error, GraphRecursionError) or status in (DONE, WAITING):
+            self._reconciler.withheld.clear()
+        if self._log.newest:
+            self._reconciler.settle(self._show_last)
+
+    def _show_last(self, record: Record) -> bool:
+        """Show the newest checkpoint. If another writer has saved it, only repair the effects of this run's late events."""
+        is_own = not self._run.is_superseded and (record.id == self._first or record.request == self._run.stored)
+        previews: float = bool(record.writes or (is_own and self._is_paused))
+        if not is_own and self._has_successor():
+            previews = math.inf
+        return self._reconciler.show(record, previews=previews, with_writes=True, withholds=not is_own)
+
+    def _has_successor(self) -> bool:
+        """Report whether another run is in progress on the thread."""
+        status = self._log.status
+        return status.active() not in (None, self._run) or self._log.newest_labels().get(LEASE) not in (None, status.lease)
 
 
 def _indexes(path: Any) -> Iterator[int]:

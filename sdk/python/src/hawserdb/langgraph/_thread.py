@@ -17,8 +17,8 @@ from ..agent import Agent, Unchanged, time_for
 from ..client import Hawser
 from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
 from ._interrupts import ASKS, without_question
+from ._shown import Shown
 from ._status import LEASE, ThreadStatus
-from .errors import ConcurrentRun
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
 
@@ -89,6 +89,8 @@ class CheckpointLog:
         """The size of the newest state in bytes."""
         self.status = ThreadStatus()
         """The runs on the thread. A subgraph has none."""
+        self.shown = Shown()
+        """The steps of the thread's output stream, if the saver streams."""
         self.is_taken_over = False
         """Whether this process holds the claim by which it resumes the thread after a crash."""
         self._is_covered = False  # whether this log has saved another record after the newest checkpoint
@@ -203,10 +205,6 @@ class CheckpointLog:
             error = Fenced(f"thread {self.place.thread!r} is fenced: only its owner can write to its subgraphs")
             error.owner = owners[0]["instance"] if owners else ""
             raise error
-
-    def _check_superseded(self) -> None:
-        if self.status.is_superseded:
-            raise ConcurrentRun(f"another writer has continued thread {self.place.thread!r}")
 
     def relabel(
         self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None, run: Run | None = None

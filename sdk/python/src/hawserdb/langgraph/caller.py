@@ -78,6 +78,7 @@ class Loop:
         self.triggers: Container[str] = getattr(loop, "trigger_to_nodes", ())
         """The channels whose updates start nodes."""
         self.nodes: Container[str] = loop.nodes
+        self.channels: Mapping[str, object] = loop.specs
         self.config: Any = loop.config
         self.ref: Callable[[], Any] = weakref.ref(loop)
         self._overrides = [side for side in ("before", "after") if names.get("interrupt_" + side)]
@@ -203,6 +204,12 @@ def starting_run() -> Loop | None:
     if hasattr(loop, "checkpoint") or not getattr(loop, "manager", None):
         return None
     return Loop(loop, _find("langgraph.pregel.main", "stream", "astream"))
+
+
+def updated_channels() -> Mapping[str, object] | None:
+    """Return the channels of the graph whose ``update_state`` makes this call, or None for any other call."""
+    frame = _find("langgraph.pregel.main", "bulk_update_state", "abulk_update_state")
+    return frame.f_locals["self"].channels if frame else None
 
 
 def is_walking() -> bool:

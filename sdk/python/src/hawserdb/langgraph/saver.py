@@ -43,10 +43,12 @@ from ..client import Hawser, client_of
 from ..errors import Busy, Invalid, NotFound
 from ..hold import TTL, Hold, checked_ttl
 from ..several import load_all
+from ._answers import MESSAGES
 from ._connection import Connection, Ready, connect
 from ._interrupts import ANSWERED, ASKS, with_question
 from ._monitor import RunMonitor, monitor_of
 from ._ownership import Ownership
+from ._reconcile import Reconciler
 from ._request import Request
 from ._run import Run, decline, run_of, topics_of
 from ._scope import BREAKPOINT, REQUEST, Scope, scope_of
@@ -54,7 +56,7 @@ from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
-from .caller import Loop, is_walking, read, starting_run
+from .caller import Loop, is_walking, read, starting_run, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun
@@ -98,7 +100,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     Checkpoints store the run's arguments for that purpose. They store its ``context`` only with ``store_context``, because
     a context often holds secrets and connections.
 
-    With ``stream``, the text of the graph's chat models goes to the thread's output stream while the models write it.
+    With ``stream``, the thread's output stream shows the thread's AI messages, and previews a model's text as it arrives.
     """
 
     def __init__(
@@ -182,7 +184,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             run.prepare(record, saved, self.serde, store_context=self._store_context, is_secret=self._is_secret)
         scope = _enter(loop, log, run)
         if run:
-            run.begin()
+            run.begin(record)
         if loop and scope and place.ns:
             scope.run.check(refresh=True)  # the checkpoint may belong to a process that has taken over
         if loop and scope and scope.run.is_resumed and record and saved:
@@ -216,9 +218,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         if not self._monitor or self._monitor.pid != os.getpid():
             self._monitor = monitor_of(self.hawser, self._ttl)
         log = self._log(place)
-        if self._stream:
-            GraphStream(log, loop)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
+        if self._stream:
+            run.stream = GraphStream(run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES)))
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):
             run.lock = Hold(self.hawser, "locks", f"{log.agent.name}/run", TTL, {"capacity": 1})
         return run
@@ -264,7 +266,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Save a checkpoint that follows the one in the config, and return a config that names it."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         log.wait(change)
+        if reconcile := self._reconciliation(log, config, checkpoint["id"]):
+            reconcile()
         return new_config
+
+    def _reconciliation(self, log: CheckpointLog, config: RunnableConfig, id: str) -> Callable[[], None] | None:  # noqa: A002
+        """Return the function that reconciles the thread's stream with a saved checkpoint, if the stream needs that."""
+        if not self._stream or log.root:
+            return None
+        if (channels := updated_channels()) is not None:
+            return functools.partial(Reconciler(self, log, channels.get(MESSAGES)).update, get_checkpoint_id(config) or "")
+        scope = _scope(config, log)
+        return functools.partial(scope.run.stream.on_saved, id) if scope and scope.run.stream else None
 
     def _enqueue_put(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
@@ -680,6 +693,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Async version of :meth:`put`."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         await _await_saved(log, change)
+        if reconcile := self._reconciliation(log, config, checkpoint["id"]):
+            await _call(reconcile)
         return new_config
 
     async def aput_writes(

@@ -1,0 +1,77 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads the answers of a thread: the AI messages with text in the state key ``messages``."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, convert_to_messages
+from langgraph.channels.base import BaseChannel
+from langgraph.channels.delta import DeltaChannel
+
+from ._shown import digest_of
+from .place import Place
+from .record import Record
+from .transcript import is_transcript, load_transcript
+
+if TYPE_CHECKING:
+    from .saver import HawserSaver
+
+MESSAGES = "messages"
+
+
+class Answer(NamedTuple):
+    """An AI message. ``is_recent`` means that no human message follows it."""
+
+    id: str
+    text: str
+    digest: bytes
+    is_recent: bool
+
+
+def answers_in(value: object) -> list[Answer] | None:
+    """Return the answers in the value of a channel, or None if the value is not a list of messages."""
+    if not isinstance(value, (list, tuple)):
+        return None
+    messages = [message for item in value if (message := _message(item))]
+    if value and not messages:
+        return None
+    asked = max((i for i, message in enumerate(messages) if isinstance(message, HumanMessage)), default=-1)
+    return [
+        Answer(str(message.id or i), text, digest_of(text), i > asked)
+        for i, message in enumerate(messages)
+        if (isinstance(message, AIMessage) or getattr(message, "role", "") == "assistant") and (text := str(message.text))
+    ]
+
+
+def _message(item: Any) -> BaseMessage | None:
+    """Return an item as a message. Reducers other than ``add_messages`` keep dicts and pairs. A string has no role."""
+    if isinstance(item, (dict, list, tuple)):
+        with contextlib.suppress(ValueError, TypeError, LookupError, NotImplementedError):
+            return convert_to_messages([item])[0]
+    return item if isinstance(item, BaseMessage) else None
+
+
+def load_messages(saver: HawserSaver, place: Place, record: Record, spec: object, *, with_writes: bool) -> object:
+    """Return the value of the channel ``spec``. ``with_writes`` adds the output of finished tasks, as ``get_state`` does."""
+    if not isinstance(spec, BaseChannel):
+        return None
+    if MESSAGES in record.channels:
+        stored = record.channels[MESSAGES][1]
+        value = saver._load(stored)
+        channel = spec.from_checkpoint(load_transcript(saver.serde, value, [stored]) if is_transcript(value) else value)
+    elif isinstance(spec, DeltaChannel):
+        history = saver.get_delta_channel_history(config=place.config(record.id), channels=[MESSAGES])[MESSAGES]
+        channel = delta = spec.from_checkpoint(history.get("seed", []))
+        delta.replay_writes(history["writes"])
+    else:
+        return None
+    value = channel.get()
+    if with_writes and (writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]):
+        with contextlib.suppress(Exception):  # writes that the reducer rejects fail the run, and never join the thread
+            channel.update(writes)
+            return channel.get()
+    return value
