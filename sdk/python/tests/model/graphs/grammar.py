@@ -76,7 +76,7 @@ class _Generator:
     def __init__(self, rng: random.Random) -> None:
         self._rng, self._numbers = rng, itertools.count(1)
         self._streams = rng.random() < 0.55
-        self._has_faults = not self._streams or rng.random() < 0.25
+        self._has_faults = not self._streams or rng.random() < 0.5
         weights = FEATURES | (STREAM_FEATURES if self._streams else {}) | (FAULT_FEATURES if self._has_faults else {})
         self._features = set(
             rng.choices(list(weights), list(weights.values()), k=rng.randint(2, 5) if self._has_faults else rng.randint(1, 4))

@@ -272,9 +272,13 @@ class Player:
         else:
             compare(request, expected, actual, self._facts)
         self._unchecked[thread] |= self._facts | {fact for fact, causes in STREAM_FACTS.items() if causes & self._facts}
-        # The text of a node that has failed or waits for an answer is still a preview.
-        if "stream" in self._plan and thread in self._agents and not (actual.view.failed or actual.view.questions):
-            readers.check(self._saver, request["thread"], self._agents[thread], actual.view.messages, self._unchecked.pop(thread))
+        # After a crash, a run that fails still withholds the answers that the crashed run has not sent.
+        if (
+            "stream" in self._plan
+            and thread in self._agents
+            and not (actual.view.failed and "cut-short" in self._unchecked[thread])
+        ):
+            readers.check(self._saver, request["thread"], self._agents[thread], actual.view, self._unchecked.pop(thread))
             stage.count("stream checked")
 
     def _facts_of(self, request: Part, view: View) -> set[str]:

@@ -16,6 +16,7 @@ from typing import Any
 
 from hawserdb import Agent, Invalid, NotFound, StreamEvent
 from hawserdb.langgraph import HawserSaver
+from model.graphs.application import View
 from model.graphs.kit import SECRET
 from model.invariants import Invariant, Violation
 from model.served.toolchain import typescript_package
@@ -27,14 +28,13 @@ PAGE_TIMEOUT = 300  # seconds
 ORIGINS = {"<cached": "cached", "[REDACTED": "redacted", "<written": "written", "<edited": "written"}
 
 
-def check(saver: HawserSaver, thread: Any, stored_as: str, messages: list[str], facts: Collection[str]) -> None:
+def check(saver: HawserSaver, thread: Any, stored_as: str, view: View, facts: Collection[str]) -> None:
     """Compare a stream with its thread's messages. The thread has no run, and ``stored_as`` is the name of its agent.
 
     A run stores all its events before it ends, so this function waits for nothing.
     """
-    answers = [text for message in messages if message.startswith("ai: ") and (text := message.removeprefix("ai: "))]
-    # The manual names the stream langgraph/THREAD. Once the saver can map an id to its agent, a reader uses that call.
-    agent = saver.agent(thread) if hasattr(saver, "agent") else saver.hawser.agent(f"langgraph/{thread}")
+    answers = [text for message in view.messages if message.startswith("ai: ") and (text := message.removeprefix("ai: "))]
+    agent = saver.agent(thread) if hasattr(saver, "agent") else saver.hawser.agent(f"langgraph/{thread}")  # 0.3.0 lacks the call
     count = _count(saver, agent.name)
     if not count and _count(saver, stored_as):
         odd = ["unusual-id"] if agent.name != stored_as else []
@@ -48,10 +48,13 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, messages: list[str], 
             steps[event.step] = steps.get(event.step, "") + event.value
         elif event.type == "reset":
             steps.pop(event.step, None)
-    _compare("".join(steps.values()), answers, facts)
-    if count and not _is_right(shown := _page(agent, count), answers, facts):
-        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}", facts)
     last = {event.step: event.type for event in events}
+    if view.failed or view.questions:  # the text of an unfinished step of the graph is still a preview
+        _compare("".join(text for step, text in steps.items() if last[step] == "commit"), answers, facts)
+        return
+    _compare("".join(steps.values()), answers, facts)
+    if count and (shown := _page(agent, count)) != "".join(answers):
+        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}", facts)
     if uncommitted := [step for step in steps if last[step] != "commit"]:
         raise Violation(Invariant.STREAMS, "commit", f"the thread has saved the steps {uncommitted}, which have no commit", facts)
 
@@ -65,17 +68,12 @@ def _compare(shown: str, answers: list[str], facts: Collection[str]) -> None:
         raise Violation(Invariant.STREAMS, "missing", message, [*facts, "streamed" if "streamed" in origins else origins[0]])
     if pieces - saved:
         raise Violation(Invariant.STREAMS, "stale", message, facts)
-    if not _is_right(shown, answers, facts):
+    if shown != "".join(answers):
         raise Violation(Invariant.STREAMS, "order", message, facts)
 
 
 def _pieces(shown: str) -> list[str]:
     return re.findall(r"<[^<>]*>?|[^<]+", shown)
-
-
-def _is_right(shown: str, answers: list[str], facts: Collection[str]) -> bool:
-    """Report whether a text consists of the whole answers. Only a graph with parallel nodes may show them in another order."""
-    return sorted(_pieces(shown)) == sorted(answers) if "parallel" in facts else shown == "".join(answers)
 
 
 def _count(saver: HawserSaver, name: str) -> int:
