@@ -181,6 +181,18 @@ func TestQueues_LabelsOfRuns(t *testing.T) {
 	}
 }
 
+// A cancelled run of format 4 is due for its cleanup only at level 5, because nodes of 0.3.0 do not
+// know that format.
+func TestQueues_CleanupOfFormat4(t *testing.T) {
+	for level, want := range map[uint32]int{table.Level4: 0, table.Level5: 1} {
+		q := newQueueTester(t, level)
+		q.do(q.saving("runs/a", "workflow=v4:m:w", "run=cancelled", "hawser.finished=true"))
+		if got := len(q.do(q.claiming("runs", 1, "v4:m:w")).Due); got != want {
+			t.Errorf("level %d: %d runs are due, want %d", level, got, want)
+		}
+	}
+}
+
 // A retried queue.Claim returns the same claims, but only to the identity that owns their leases.
 // When a claim expires, its agent becomes due, and the expiry counts as a failure until the agent's
 // next save.

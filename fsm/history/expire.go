@@ -178,7 +178,7 @@ func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules 
 		return false, false, err
 	}
 	isOlder := func(age time.Duration) bool { return age > 0 && head.Created < since(age, s.now) }
-	finished = isOlder(rules.ExpireFinishedAfter) && queue.IsFinished(head)
+	finished = isOlder(rules.ExpireFinishedAfter) && queue.IsFinished(head, s.v.State.Level)
 	if !finished && !isOlder(rules.ExpireAfter) {
 		return false, false, nil
 	}
@@ -213,5 +213,5 @@ func (s *retentionScan) hasActiveParent(id hawser.AgentID, head *table.VersionRe
 	if err != nil {
 		return false, err
 	}
-	return !queue.IsFinished(parentHead), nil
+	return !queue.IsFinished(parentHead, s.v.State.Level), nil
 }

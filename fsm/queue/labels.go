@@ -16,9 +16,11 @@ import (
 // Runs is the prefix of the queues of durable runs.
 const Runs = "runs"
 
-// RunFormat is the prefix of the workflow name in the queue topic of a durable run that is stored
-// in version 3 of the run format.
-const RunFormat = "v3:"
+// A durable run's topic is the name of its workflow, after a prefix for the run's storage format.
+const (
+	RunFormat3 = "v3:"
+	RunFormat4 = "v4:" // the rules for this prefix are part of [table.Level5]
+)
 
 // These rules for labels are part of [table.Level4] and must not change.
 const (
@@ -34,9 +36,9 @@ const (
 
 // IsFinished reports whether a version marks its agent as finished. A rollback or a fork is never
 // finished, because the agent is meant to resume from it. A cancelled run is not finished until its
-// cleanup has ended.
-func IsFinished(v *table.VersionRecord) bool {
-	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero() && !needsCleanup(v.Labels)
+// cleanup has ended. level is the cluster's feature level.
+func IsFinished(v *table.VersionRecord, level uint32) bool {
+	return v.Labels["hawser.finished"] != "" && v.Origin.IsZero() && !needsCleanup(v.Labels, level)
 }
 
 // rules holds the queue settings that an agent's labels specify.
@@ -55,7 +57,7 @@ type rules struct {
 // agent is in no queue.
 func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, ok bool, err error) {
 	labels := head.Labels
-	r = rules{isFinished: IsFinished(head), listen: labels[hawser.LabelListen] != "false"}
+	r = rules{isFinished: IsFinished(head, x.State.Level), listen: labels[hawser.LabelListen] != "false"}
 	prefix := strings.TrimSuffix(labels[hawser.LabelQueue], "/")
 	switch workflow := labels["workflow"]; {
 	case prefix != "" && IsUnder(id.Name, prefix):
@@ -70,7 +72,7 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 		}
 	case strings.HasPrefix(id.Name, Runs+"/") && labels["run"] != "" && isKeyText(workflow):
 		r.prefix, r.topic, r.listen = Runs, workflow, labels[hawser.LabelListen] == "true"
-		r.wake = runWake(labels)
+		r.wake = runWake(labels, x.State.Level)
 	default:
 		s, err := x.servedAbove(id)
 		if err != nil || s == nil {
@@ -87,8 +89,8 @@ func (x Index) rulesOf(id hawser.AgentID, head *table.VersionRecord) (r rules, o
 
 // runWake returns the wake time of a durable run in Unix nanoseconds. The run's label "wake" gives
 // that time in seconds.
-func runWake(labels map[string]string) int64 {
-	if needsCleanup(labels) {
+func runWake(labels map[string]string, level uint32) int64 {
+	if needsCleanup(labels, level) {
 		return 0
 	}
 	switch status := labels["run"]; status {
@@ -105,9 +107,11 @@ func runWake(labels map[string]string) int64 {
 }
 
 // needsCleanup reports whether a cancelled run needs a worker for its cleanup.
-func needsCleanup(labels map[string]string) bool {
+func needsCleanup(labels map[string]string, level uint32) bool {
 	_, isCleaned := labels["cleaned"]
-	return labels["run"] == "cancelled" && strings.HasPrefix(labels["workflow"], RunFormat) && !isCleaned
+	workflow := labels["workflow"]
+	hasCleanup := strings.HasPrefix(workflow, RunFormat3) || level >= table.Level5 && strings.HasPrefix(workflow, RunFormat4)
+	return labels["run"] == "cancelled" && hasCleanup && !isCleaned
 }
 
 // parseTime converts a decimal number to Unix nanoseconds, rounded up to a millisecond. millis is

@@ -127,7 +127,7 @@ func (c *Append) Apply(tx *table.Tx) (table.Result, error) {
 			return table.Result{}, err
 		}
 	}
-	if hasChunks && head != nil && queue.IsFinished(head) {
+	if hasChunks && head != nil && queue.IsFinished(head, tx.State.Level) {
 		s.rerunOf = head.Number
 	}
 	s.isClosed = c.Close || s.isClosed && !hasChunks
@@ -150,7 +150,7 @@ func (c *Append) checkWriter(tx *table.Tx, a *table.Agent, head *table.VersionRe
 	switch {
 	case head == nil && c.Fence == 0:
 		return table.NotFound(opAppend, c.Agent, "there is no such agent; save or claim it first"), nil
-	case head == nil || !hasChunks || !queue.IsFinished(head):
+	case head == nil || !hasChunks || !queue.IsFinished(head, tx.State.Level):
 		return nil, nil
 	}
 	// A version that was saved without a fence has no epoch, so the times are compared too.

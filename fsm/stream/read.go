@@ -50,7 +50,7 @@ func Read(view *table.Tx, id hawser.AgentID, after uint64) (Page, error) {
 		p.Created = a.Created
 	}
 	if head != nil && head.Number != s.rerunOf {
-		p.End = endOf(head)
+		p.End = endOf(head, view.State.Level)
 	}
 	if p.End == "" && s.isClosed {
 		p.End = "closed"
@@ -119,9 +119,9 @@ func (b *batch) events(last hawser.StreamPosition) iter.Seq[hawser.StreamEvent] 
 
 // endOf returns the reason why an agent's newest version ends its stream, or "". The Python package
 // sets the labels of durable runs.
-func endOf(head *table.VersionRecord) string {
+func endOf(head *table.VersionRecord, level uint32) string {
 	state, question := head.Labels["run"], head.Labels["question"]
-	switch isFinished := queue.IsFinished(head); {
+	switch isFinished := queue.IsFinished(head, level); {
 	case isFinished && state == "cancelled":
 		return "cancelled"
 	case isFinished:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import pytest
 from outside import outside  # noqa: F401  # a fixture
-from runs import db  # noqa: F401  # a fixture
+from runs import db, each_format, format_3  # noqa: F401  # fixtures
 
 from hawserdb import Agent, testing
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import secrets
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -23,6 +24,22 @@ def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Haws
     monkeypatch.setenv("HAWSER_NAMESPACE", f"runs-{secrets.token_hex(4)}")
     with Hawser() as client:
         yield client
+
+
+def start_in_format_3(monkeypatch):
+    """Make the workflows that a test defines start their runs as 0.3.0 did."""
+    monkeypatch.setattr(sys.modules["hawserdb.durable.workflow"], "TAG", "v3:")
+
+
+@pytest.fixture
+def format_3(monkeypatch):
+    start_in_format_3(monkeypatch)
+
+
+@pytest.fixture(params=[3, 4], ids="format {}".format)
+def each_format(request, monkeypatch):
+    if request.param == 3:
+        start_in_format_3(monkeypatch)
 
 
 def advance(db, workflow, run, days=0, args=()):

@@ -100,7 +100,7 @@ def on_time(monkeypatch):
 def test_a_run_needs_one_save_for_each_step_and_one_at_each_end(db, routes):
     job = durable.workflow(lambda run: [run.step(f"step {number}", int) for number in range(10)])
     with working(Hawser(), job):
-        until(lambda: routes.count("locks") == 2 and "queues" in routes)
+        until(lambda: routes.count("locks") == 3 and "queues" in routes)
         routes.clear()
         assert job.start("a", hawser=db).result() == [0] * 10
         used = [route for route in routes if route != "queues"]

@@ -17,6 +17,8 @@ from hawserdb.durable import replay
 from hawserdb.durable.execution import Clock
 from hawserdb.durable.stopped import Stopped
 
+pytestmark = pytest.mark.usefixtures("each_format")
+
 DAY = 86_400
 OLD = dataclasses.make_dataclass("Order", ["item"])
 NEW = dataclasses.make_dataclass(
@@ -118,6 +120,7 @@ def test_a_short_sleep_is_added_before_a_sleep_that_has_ended(execute):
     assert execute(trial(30, DAY)).state == "done"
 
 
+@pytest.mark.parametrize("each_format", [3], indirect=True)
 def test_a_long_sleep_that_has_become_short_needs_a_person(execute, tmp_path):
     def load(name, seconds):
         (file := tmp_path / name).write_text(f"def workflow(run):\n    run.sleep({seconds})\n")

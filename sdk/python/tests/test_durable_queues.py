@@ -81,7 +81,7 @@ def test_queues_under_the_names_of_earlier_releases_are_listed_only_if_they_hold
 
     db.agent("runs/old").save({}, labels={"run": "sleeping", "workflow": "shop:old", "wake": "4000000000"})
     with working(db, *(durable.workflow(name=f"shop:{name}")(lambda run: None) for name in ("new", "old"))):
-        until(lambda: workers() == {"v3:shop:new": 1, "v3:shop:old": 1, "shop:old": 1})
+        until(lambda: workers() == {"v4:shop:new": 1, "v4:shop:old": 1, "shop:old": 1})
 
 
 def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
@@ -89,7 +89,7 @@ def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
     capacity = Capacity(db, [first, second], 2, lambda: None)
     assert "order" in {topic.topic for topic in capacity.offer()[1]}
     assert capacity.add(Job("runs/a", first))
-    assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order"}
+    assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order", "v4:bank:order"}
 
 
 def test_a_message_does_not_wake_a_cancelled_run_that_waits_for_its_former_owner(db):

@@ -20,6 +20,8 @@ from hawserdb import durable
 from hawserdb.durable import replay
 from hawserdb.durable.run import Stopped
 
+pytestmark = pytest.mark.usefixtures("each_format")
+
 DAY = datetime.timedelta(1)
 
 
@@ -260,6 +262,7 @@ def test_a_removed_sleep_does_not_end_a_later_one(db, has_question):
 
 @pytest.mark.usefixtures("impatient")
 @pytest.mark.parametrize(("answer", "state"), [("keep", "done"), ("again", "sleeping")])
+@pytest.mark.parametrize("each_format", [3], indirect=True)
 def test_a_sleep_that_may_be_a_recorded_one_asks(db, answer, state):
     has_first = [True]
 

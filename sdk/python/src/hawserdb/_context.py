@@ -32,7 +32,7 @@ from . import _patch
 from ._snapshot import SCALARS, Reader, Snapshot, application_packages
 from ._values import Values, printable
 from .durable import AsyncRun, Run
-from .durable.journal import TAG
+from .durable.journal import untagged
 from .durable.policy import Policy
 from .errors import Invalid
 
@@ -224,7 +224,7 @@ class TrackedStep:
             for name, root in roots.items():
                 if type(root) not in SCALARS:
                     if id(root) not in contexts.trackers:
-                        reader = Reader(application_packages(root, execution.journal.about["workflow"].removeprefix(TAG)))
+                        reader = Reader(application_packages(root, untagged(execution.journal.about["workflow"])))
                         contexts.trackers[id(root)] = _Tracker(contexts, root, reader)
                     self._trackers[name] = contexts.trackers[id(root)]
 

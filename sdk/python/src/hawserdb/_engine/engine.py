@@ -10,6 +10,7 @@ from .commands import Command
 from .events import Asked, Cancelled, Event, Idle, Left, Reached, Seen
 from .journal import Journal, Records
 from .legacy import LegacyScope
+from .matcher import Matcher
 from .operation import Code, Settings
 from .scope import Scope, Shared, Step
 
@@ -30,7 +31,7 @@ class Engine:
         return self._scope(self.shared.journal.steps_inside(outer), outer)
 
     def _scope(self, records: Records, outer: str) -> Scope:
-        return LegacyScope(self.shared, records, outer)
+        return (Matcher if self.shared.journal.format >= 4 else LegacyScope)(self.shared, records, outer)
 
     def apply(self, subject: Step | Scope, event: Event, now: float) -> list[tuple[Step | Scope, Command]]:
         """Apply an event of a step or a scope at a monotonic time, and return commands, each with its subject.

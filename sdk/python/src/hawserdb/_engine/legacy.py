@@ -5,6 +5,12 @@
 
 Recorded steps take turns in the order in which they ended, and all other steps follow. A recorded step that the program
 does not reach in time loses its turn, and is missing. Any new step may then be that step under another key.
+
+Three rules differ from those of 0.3.0, which gave wrong results there:
+
+- A record without a module is ambiguous once two modules define its name, so the run asks.
+- The run asks if the workflow's file and the state of ``self`` or the closure have both changed.
+- A receive never takes a record that has lost its turn.
 """
 
 from __future__ import annotations
@@ -88,24 +94,28 @@ class KeyPool:
             for digest in older:
                 self._by_older_digest[family, digest].append(key)
 
-    def key_of_call(self, op: Operation) -> str:
+    def key_of_call(self, op: Operation, lost: Container[str]) -> str:
         """Return the key of the first recorded call of a function with the same arguments, or else a new key.
 
         A call with the same origin is preferred. The state of an origin is not required, because it may hold a counter or a time.
         """
         name, origin = op.name, op.origin
 
-        def is_in_module(key: str) -> bool:
-            recorded = self._records[key].get("origin", [""])[0]
-            return not (origin.module and recorded) or recorded == origin.module
+        def is_eligible(key: str) -> bool:
+            record = self._scope.journal.step(key) or {}
+            if op.kind is Kind.RECEIVE:
+                return key not in lost and "optional" not in record
+            recorded = record.get("origin", [""])[0]
+            is_in_module = not (origin.module and recorded) or recorded == origin.module
+            return is_in_module and [origin.module, origin.owner] not in record.get("not_of", ())
 
         digests = op.args.split(" ")  # old and new code may each have recorded some of several identical calls
         same_state = [self._by_state.get((name, digest, origin.state)) for digest in digests] if origin.state else []
         any_state = [self._by_older_digest.get((name, digests[0])), *(self._by_identity.get((name, digest)) for digest in digests)]
         for queues in (same_state, any_state):
-            if equal := [key for queue in queues if queue and (key := next(filter(is_in_module, self._free(queue)), ""))]:
+            if equal := [key for queue in queues if queue and (key := next(filter(is_eligible, self._free(queue)), ""))]:
                 return min(equal, key=self._parse)
-        similar = itertools.islice(filter(is_in_module, self._free(self._by_family[name])), MAX_MATCHED)
+        similar = itertools.islice(filter(is_eligible, self._free(self._by_family[name])), MAX_MATCHED)
         return next((key for key in similar if op.has_args_of(self._records[key])), "") or self._scope.new_key(name)
 
     def unfinished_calls(self, name: str) -> list[str]:
@@ -201,10 +211,13 @@ class LegacyScope(Scope):
         op = step.op
         if op.origin.module or op.origin.state:
             step.base["origin"] = [op.origin.module, op.origin.state]
+        if op.origin.owner:
+            step.base["code"] = self.shared.code.digest
+            self.journal.about.setdefault("file", self.shared.code.digest)  # for the records of older workers
         if op.has_key:
             self.take(step, self._numbered(op.name, op))
         elif op.kind is not Kind.SLEEP:
-            self.take(step, self._keys.key_of_call(op))
+            self.take(step, self._keys.key_of_call(op, self._lost))
         elif self.journal.format == 3:
             self._identify_sleep(step)
         else:  # earlier formats identify a sleep by its position
@@ -301,6 +314,11 @@ class LegacyScope(Scope):
         if self.journal.step(step.key) is None and not (yield from self._adopt_changed_record(step)):
             return
         record = step.record
+        if self._may_be_foreign(step):
+            if (yield Ask(recorded_with(step.key, "another object or module"), KEEP_OR_AGAIN)).word != "keep":
+                self._disown(step)
+                return
+            self.journal.put(step.key, record | step.base)
         is_sleeping = "sleep" in step.base and "next" in record  # one source line can serve a removed sleep and a much longer one
         if is_sleeping and (more := SleepId(*step.base["sleep"]).excess_over(SleepId(*record["sleep"]))):
             add_fields(self.journal, step.key, next=record["next"] + more, sleep=step.base["sleep"])
@@ -308,6 +326,24 @@ class LegacyScope(Scope):
             drop_fields(self.journal, step.key, "after")
         if step.key not in self._ordered or step.key in self._lost:  # it gets a new turn in the next replay
             self.journal.put(step.key, without(step.record, "optional", "handles") | only(step.base, "handles"), last=True)
+
+    def _may_be_foreign(self, step: Step) -> bool:
+        """Report whether the outcome that a decorated call has found may be that of another module or object."""
+        record, origin = step.record, step.op.origin
+        module, state = record.get("origin", ("", ""))
+        has_new_file = record.get("code", self.journal.about.get("file")) != self.shared.code.digest
+        return has_outcome(record) and bool(
+            (origin.module and not module) or (origin.owner and state != origin.state and has_new_file)
+        )
+
+    def _disown(self, step: Step) -> None:
+        """Give a call a new key, and leave the record that it has found to other calls."""
+        key, origin = step.key, step.op.origin
+        add_fields(self.journal, key, optional=True, not_of=[*step.record.get("not_of", ()), [origin.module, origin.owner]])
+        self.release(step)
+        self.take(step, self.new_key(step.op.name))
+        self._lost.add(key)
+        del self.seen[key], self._keys
 
     def _adopt_changed_record(self, step: Step) -> Flow[bool]:
         """Ask a person if a new step may be a missing one. Report whether the step has taken over that record."""

@@ -117,7 +117,7 @@ class Capacity:
         """Report whether a due run waits for a job's thread, or for its place in a limit. The call does not block."""
         with self._changed:
             room, own = self._room(), job.workflow
-            rivals = [*(room if self._free() <= 0 else ()), *([] if own in room else [own])]
+            rivals = [*(room if self._free() <= 0 and not job.waits else ()), *([] if own in room else [own])]
             if not (rivals or own._limit):
                 return False
             if now() >= self._asked_at + REFRESH:

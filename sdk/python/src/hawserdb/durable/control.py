@@ -39,6 +39,7 @@ from .journal import (
     limit_labels,
     values_of,
 )
+from .pages import steps_in
 from .records import encode
 
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
@@ -94,7 +95,7 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
         labels = labels_of(state["workflow"], OPEN) | limit_labels(state)
         if save_if_unowned(agent, encode({**state, "questions": questions}), labels):
             return
-    if any("began" in record for record in state["steps"].values()) and (owner := agent.show().owner):
+    if any("began" in record for record in steps_in(state["steps"]).values()) and (owner := agent.show().owner):
         log.info("waiting for %s to finish the steps of run %r before answering", owner, run_id)
     with agent.claim() as own, contextlib.closing((journal := Journal(own)).claim):
         if question not in journal.open_questions() or journal.questions[question].get("id") != state["questions"][question].get(
@@ -241,7 +242,7 @@ def cancel_children(journal: Journal) -> None:
     """Cancel the descendants of a cancelled run that this process owns, and record that."""
     if children := journal.children_to_cancel:
         cancel_trees(journal.claim.own._db, children, _inherited(journal.id, journal.about["cancelled"]))
-        del journal.about["children"]
+        journal.forget_children()
         journal.save()
 
 

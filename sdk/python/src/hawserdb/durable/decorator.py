@@ -23,6 +23,7 @@ from typing import Any, ParamSpec, TypeVar, cast, overload
 from .._engine.journal import short_digest
 from .._engine.operation import Origin
 from .._names import program_of
+from . import functions
 from .claim import log
 from .execution import inside, setting
 from .policy import PAUSE, Policy
@@ -40,7 +41,7 @@ active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserd
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
-_modules: dict[str, set[str]] = collections.defaultdict(set)  # the modules that define each step name
+_modules: dict[str, dict[str, str]] = collections.defaultdict(dict)  # by the short name and the full name of each step
 _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
 
 
@@ -48,7 +49,13 @@ _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.
 def step(function: Callable[P, T], /) -> Callable[P, T]: ...
 @overload
 def step(
-    *, name: str | None = None, once: bool = False, retries: int | None = None, pause: float = PAUSE, timeout: float | None = None
+    *,
+    name: str | None = None,
+    once: bool = False,
+    retries: int | None = None,
+    pause: float = PAUSE,
+    timeout: float | None = None,
+    key: Callable[..., object] | None = None,
 ) -> Callable[[Callable[P, T]], Callable[P, T]]: ...
 def step(
     function: Callable[..., Any] | None = None,
@@ -59,11 +66,12 @@ def step(
     retries: int | None = None,
     pause: float = PAUSE,
     timeout: float | None = None,
+    key: Callable[..., object] | None = None,
 ) -> Callable[..., Any]:
     """Mark a function as a step. In a run, each call is recorded; outside a run, it is an ordinary function.
 
-    A call needs no key: a replay finds its record by the function's name and the arguments. If the
-    arguments have changed, the run asks a person instead of calling the function again.
+    A call needs no key: a replay finds its record by the function's module, its name and the arguments.
+    If the arguments have changed, the run asks a person instead of calling the function again.
 
     >>> from hawserdb import durable
     >>> @durable.step(retries=3)
@@ -81,6 +89,8 @@ def step(
         function: A function or a coroutine function. It gets all arguments of a call.
         name: The name in the run's records; by default the function's qualified name. Keep it when you rename the function.
         once: As for :meth:`durable.Run.step`, and so are ``retries``, ``pause`` and ``timeout``.
+        key: Gets the arguments of a call, and returns a value that identifies the objects among them, as
+            ``lambda self, order: self.account`` does. By default their simple attributes and the closure identify them.
 
     Returns:
         A function with the same signature.
@@ -90,17 +100,25 @@ def step(
         Invalid: An option is out of range.
     """
     policy = Policy(once, retries, pause, timeout)
+    if not (key is None or callable(key)):
+        raise TypeError(f"key must be a function of the step's arguments, not {key!r}; to name a step, pass name=")
     if function is None:
-        return lambda function: _wrap(function, name, policy)
-    return _wrap(function, name, policy)
+        return lambda function: _wrap(function, name, policy, key)
+    return _wrap(function, name, policy, key)
 
 
-def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) -> Callable[..., Any]:
+def _wrap(
+    function: Callable[..., Any], given_name: str | None, policy: Policy, key: Callable[..., object] | None
+) -> Callable[..., Any]:
     if not callable(function):
         raise TypeError(f"a step must be a function, not {function!r}; to name a step, write @durable.step(name=...)")
     name = given_name or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
     module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
-    _modules[name].add(module)
+    full_name = f":{given_name}" if given_name else functions.name_of(function)
+    _modules[name][full_name] = module
+    functions.declared.add(full_name)
+    is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[2] and not inspect.ismethod(function)
+    signature = functools.cache(lambda: inspect.signature(function))
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
     _patch_thread_pools()
@@ -108,10 +126,17 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
     def call_of(args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
         with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
-            bound = inspect.signature(function).bind(*args, **kwargs)
+            bound = signature().bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
-        origin = Origin(short_digest(module) if len(_modules[name]) > 1 else "", _state_of(function, [*args, *kwargs.values()]))
-        return StepCall(name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin)
+        namesakes, state, owner = _modules[name].copy(), "", ""
+        if key:
+            compared = [*(flatten(args, kwargs) if compared is None else compared), key(*args, **kwargs)]
+        elif state := _state_of(function, [*args, *kwargs.values()]):
+            owner = _state_of(function, [*args[:is_method]])
+        origin = Origin(short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes)
+        return StepCall(
+            name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin, full_name=full_name
+        )
 
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:
@@ -129,7 +154,9 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
         with setting(active_run, run), setting(inside, context.get(inside)):
             return run._perform(call_of(args, kwargs))
 
-    return call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
+    wrapper = call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
+    setattr(wrapper, functions.FULL_NAME, full_name)
+    return wrapper
 
 
 def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
 from .._clock import ClusterClock
-from .._engine.journal import FAILED, drop_fields
+from .._engine.journal import FAILED, drop_fields, name_of_question
 from .._engine.operation import Deadline
 from .._engine.scope import Scope
 from .._stream_writer import Halves, Output, encode_chunk
@@ -30,12 +30,13 @@ from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
 from .journal import Journal, values_of
-from .mailbox import MESSAGES, Mailbox
+from .mailbox import MESSAGES, Mailbox, Wait
 from .pauses import Pause, Pauses
 from .policy import MAX_CAUSES, is_final
 from .replay import Replay
+from .stay import MAX_FOR_TASKS, Stay
 from .stopped import Stopped
-from .tasks import Tasks
+from .tasks import Awaits, Tasks
 from .timers import Timers
 
 T = TypeVar("T")
@@ -138,6 +139,7 @@ class Execution:
         # by id: each error, and the steps that raised it with the number of steps that had been reached
         self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
         self.attempts: set[Attempt] = set()
+        self.stay = Stay()
         self._pauses = Pauses()
         self._idle = -1, 0.0  # the transitions at the last check at which all steps were pausing, and when that was first seen
 
@@ -272,10 +274,32 @@ class Execution:
         elif waits and self.run_child and not self.journal.claim.gives_way:  # the caller of the run blocks anyway
             return
         elif left > LONG or (left > SHORT and (waits or self.is_blocking_others())):
+            if self._stays(waits):
+                return
             self.timers.suspend(since, wake)
             self.wake = min(self.wake, wake)
             self.awaited |= {wait.source: wait.seen for wait in waits}
             self.stop()
+
+    def _stays(self, waits: list[Wait]) -> bool:
+        """Report whether a run that could be suspended stays, for a task that can still continue or to save replays."""
+        idle, has_children = now() - self._idle[1], any(wait.source != MESSAGES for wait in waits)
+        tasks = set(self.tasks.waits()) if self.loop and self.loop is asyncio._get_running_loop() else set()
+        polls = bool(waits) and Awaits.SLEEP in tasks and self.timers.has_transient()
+        if Awaits.OUTSIDE in tasks or polls:
+            self.stay.park(is_parked=True)
+            if idle < MAX_FOR_TASKS and (Awaits.OUTSIDE in tasks or not self._must_give_way()):
+                return True
+            log.warning(
+                "run %r leaves its worker and stops a task that waits outside of steps; move that wait into a step", self.id
+            )
+        elif waits and idle < self.stay.to_save_replays(self.replay.shared.count, has_children=has_children):
+            self.stay.park(is_parked=has_children)
+            return not self._must_give_way()
+        return False
+
+    def _must_give_way(self) -> bool:
+        return self.journal.claim.gives_way or self.is_blocking_others()
 
     def ask(
         self,
@@ -293,7 +317,8 @@ class Execution:
         found = self.journal.ask(question, [choice["answer"] for choice in offered])
         due = math.inf
         if "answer" not in found and deadline:
-            due = found["until"] if "until" in found else deadline(self.clock.read())
+            known = self.journal.about.get("asked", {}).get(name_of_question(question), {}) | found  # it may have been withdrawn
+            due = known["until"] if "until" in known else deadline(self.clock.read())
             is_late = self.clock.skips or self.clock() >= due
             found = self.journal.note(question, fallback if is_late else {**found, "until": due})
             if self.clock.skips:
@@ -372,6 +397,7 @@ class Execution:
     def _toggle(self, attempt: Attempt) -> None:
         with self.lock:
             self.attempts ^= {attempt}
+            self.stay.park(is_parked=False)
             self.limit_claim()
 
     def limit_claim(self) -> None:

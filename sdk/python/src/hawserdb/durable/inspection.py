@@ -27,10 +27,12 @@ from .journal import (
     CANCELLED,
     CANCELLING,
     DONE,
+    NOTICE,
     OPEN,
     PREFIX,
     SLEEPING,
     STATUS,
+    UNREAD,
     WAITING,
     WORKFLOW,
     agent_of,
@@ -38,6 +40,7 @@ from .journal import (
     is_failure,
     wake_of,
 )
+from .pages import steps_in
 from .running import has_running_steps
 from .wait import newest as newest
 from .wait import wait_for
@@ -81,6 +84,8 @@ class RunStatus:
     """Its open questions, each with its choices."""
     steps: Mapping[str, str]
     """The steps that it has reached and not ended, each with a description of its state."""
+    unread: int = 0
+    """The number of messages that it has never received, if it is done or cancelled."""
 
     def __str__(self) -> str:
         head = f"run {self.id!r} of {self.workflow} is {self.state}"
@@ -88,6 +93,7 @@ class RunStatus:
             head += f", in {self.owner}" if self.owner else ", and no worker is executing it"
         head += f" until {self.wakes_at:%Y-%m-%d %H:%M:%S} UTC" if self.wakes_at else ""
         head += f": {self.reason}" if self.reason and self.state in (CANCELLED, CANCELLING) else ""
+        head += f", with {self.unread} unread message{'s' * (self.unread > 1)}" if self.unread else ""
         return "\n    ".join([head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()])
 
     def _asked(self) -> Iterator[str]:
@@ -192,11 +198,12 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     if state == SLEEPING and "waits" in found:  # the label may hold the time at which the run polls its children
         wake = found["waits"].get("until", math.inf)
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
-    steps = {key: step for key, step in found.get("steps", {}).items() if "began" in step or state != CANCELLED}
+    steps = {key: step for key, step in steps_in(found.get("steps", {})).items() if "began" in step or state != CANCELLED}
     failures = [text for text, choices in questions.items() if is_failure(text, choices)] if state == WAITING else []
     shown = {key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)}
     if shown and state == CANCELLED and not has_running_steps(agent):
         shown = dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
+    buffered = int(version.labels.get(UNREAD, len(found.get("inbox", ()))))
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
         workflow=display_name(version.labels[WORKFLOW]),
@@ -207,7 +214,16 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         reason=reason_of(failures[0]) if failures else found.get("cancelled", ""),
         questions=questions,
         steps=shown,
+        unread=buffered + _count_inbox(agent) if state in (DONE, CANCELLED) else 0,
     )
+
+
+def _count_inbox(agent: Agent) -> int:
+    """Return the number of the program's messages in the inbox of a finished run. Some may have arrived after its last save."""
+    count = after = 0
+    while page := agent._db.call("GET", "messages/" + agent.name, query={"after": after}).json()["messages"]:
+        count, after = count + sum(NOTICE not in message["labels"] for message in page), page[-1]["number"]
+    return count
 
 
 def reason_of(failure: str) -> str:

@@ -26,14 +26,17 @@ from ..version import FINISHED
 from .appends import Document
 from .claim import Claim
 from .limit import limit_labels
+from .pages import MAX_REPEATED, children_in
 from .records import POSITIONS, Records, encode
 
 if TYPE_CHECKING:
     from .stream import RunStream
 
 PREFIX = "runs/"
-FORMAT = 3  # the format of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
+FORMAT = 4  # the format of new runs; 0.1.0 wrote format 1, 0.2.0 format 2, and 0.3.0 format 3
+LAYOUT = 3  # the field "format" of new runs: the oldest format whose packages can still answer and cancel them
 TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
+TAGS = ("v3:", TAG)
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
 QUESTION, STEP = "question", "step"  # with TIMED, labels from which the nodes raise signals for questions and hung steps
@@ -43,6 +46,7 @@ MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
 DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
 CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
+UNREAD = "unread"  # the label of a run that is done, with the number of unread messages in its state
 PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
@@ -69,14 +73,19 @@ def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, s
         labels[FINISHED] = "true"
     elif wake < math.inf:
         labels[WAKE] = str(wake)
-    if status == CANCELLED and workflow.startswith(TAG):
+    if status == CANCELLED and workflow.startswith(TAGS):
         labels[CLEANED] = "true"
     return labels
 
 
+def untagged(workflow: str) -> str:
+    """Return the stored name of a workflow without the tag of its format."""
+    return workflow[len(TAG) :] if workflow.startswith(TAGS) and workflow.count(":") > 1 else workflow
+
+
 def display_name(workflow: str) -> str:
     """Convert the stored name of a workflow to the form that users see."""
-    return workflow.removeprefix(TAG).removeprefix(":")
+    return untagged(workflow).removeprefix(":")
 
 
 def line_of(text: str) -> str:
@@ -88,7 +97,7 @@ def line_of(text: str) -> str:
 def wake_of(labels: Mapping[str, str]) -> float:
     """Return when a run is due: 0 for now, infinity for never. The WAKE label is stale after a node has stored an answer."""
     status = labels.get(STATUS)
-    if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAG) and CLEANED not in labels:
+    if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAGS) and CLEANED not in labels:
         return 0
     return 0 if status == OPEN else float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
 
@@ -100,7 +109,8 @@ def is_old(workflow: str) -> bool:
 
 def format_of(state: Mapping[str, Any]) -> int:
     """Return the stored format of a run."""
-    return int(state.get("format", 1 if is_old(state["workflow"]) else 2))
+    stored = int(state.get("format", 1 if is_old(state["workflow"]) else 2))
+    return FORMAT if stored == LAYOUT and state["workflow"].startswith(TAG) else stored
 
 
 def values_of(run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value) -> Values:
@@ -133,8 +143,8 @@ def child_prefix(parent: str) -> str:
 
 def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
     """Return the runs that are cancelled together with a run. Those that a fork has inherited, or a cleanup started, are not."""
-    children = () if "cleaning" in state else state.get("children", ())
-    return [child for child in [*children] if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
+    children = () if "cleaning" in state else children_in(state)
+    return [child for child in children if child.rpartition("/")[0] + "/" == child_prefix(run_id)]
 
 
 def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
@@ -155,6 +165,12 @@ class Journal:
         self.claim, self.clock = Claim(own), own._db._clock
         found = (load or own.load)()
         check_is_run(own.name, found)
+        if children := children_in(found):
+            found["children"] = children
+        else:
+            found.pop("children", None)
+        self._changed_children: dict[str, int | None] = dict(children)  # since the last page
+        self._paged_children: set[str] = set()
         self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) >= 3)
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
@@ -235,6 +251,23 @@ class Journal:
                     step = {**step, "timers": old["timers"] | step.get("timers", {})}
             self._records.put(key, step, last=last)
             self._has_changed |= not is_minor
+
+    def set_child(self, child: str, notices: int | None) -> None:
+        """Record the number of a child's notices, or with None that the child is no longer active."""
+        with self.changing:
+            self._changed_children[child] = notices
+            if notices is not None:
+                self.about.setdefault("children", {})[child] = notices
+                return
+            self.about.get("children", {}).pop(child, None)
+            if child not in self._paged_children:
+                del self._changed_children[child]
+
+    def forget_children(self) -> None:
+        """Record that no child is active."""
+        with self.changing:
+            for child in self.about.pop("children", ()):
+                self.set_child(child, None)
 
     def keep_last(self, keys: Collection[str]) -> None:
         """Move the records of some steps to the end, when the order is next needed. The collection may change until then."""
@@ -368,6 +401,10 @@ class Journal:
             self._saved, self._has_notified = change, self._has_notified or bool(notices)
 
     def _update_document(self) -> None:
+        if self.format >= 4 and max(self._records.count_in_progress(), len(self._changed_children)) > MAX_REPEATED:
+            self._records.add_page(self._changed_children)
+            self._paged_children.update(self._changed_children)
+            self._changed_children = {}
         first, last = None, self._encode_last()
         if self._is_first_stale:
             first = encode({**{name: self.about[name] for name in STABLE if name in self.about}, "questions": self.questions})
@@ -377,7 +414,8 @@ class Journal:
         self._has_changed, self._unsaved_attempt = False, ("", math.inf)
 
     def _encode_last(self) -> bytes:
-        return encode({name: value for name, value in self.about.copy().items() if name not in STABLE})
+        fields = {name: value for name, value in self.about.copy().items() if name not in STABLE}
+        return encode(fields | {"children": self._changed_children} if "children" in fields or self._changed_children else fields)
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
         """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
@@ -402,6 +440,8 @@ class Journal:
             labels |= limit_labels(self.about, is_retried=is_retried(self.questions), wake=sleeps_until)
         if FINISHED in labels and self.parent:
             labels[PARENT] = PREFIX + self.parent["id"]
+        if status == DONE and self.about.get("inbox"):
+            labels[UNREAD] = str(len(self.about["inbox"]))
         if self.children_to_cancel:
             labels.pop(CLEANED, None)  # the run stays due, so that a worker finishes the cancellation if its canceller dies
         if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:
@@ -409,6 +449,6 @@ class Journal:
         elif status == WAITING:
             labels[QUESTION] = line_of(" | ".join(self.open_questions()))
         elif status == OPEN and (running := self._records.running):
-            untimed = [key for key, step in running.items() if TIMED not in step]
-            labels |= {STEP: line_of(untimed[-1])} if untimed else {TIMED: "true"}
+            untimed = next((key for key, step in reversed(running.items()) if TIMED not in step), None)
+            labels |= {TIMED: "true"} if untimed is None else {STEP: line_of(untimed)}
         return labels

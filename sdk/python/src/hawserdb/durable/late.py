@@ -15,6 +15,7 @@ from ..errors import Busy, HawserError, OwnershipLost
 from ..hold import now
 from .claim import MAX_PAUSE, Claim, log
 from .journal import OPEN, Journal
+from .pages import steps_in
 
 MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
 CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
@@ -24,9 +25,10 @@ def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any]
     """Record the outcome of an attempt, unless the step has ended or was attempted again since."""
 
     def is_open(state: Mapping[str, Any]) -> bool:
-        if key not in state["steps"]:  # the attempt began without a save, and only a cancelled run will not repeat it
+        steps = steps_in(state["steps"])
+        if key not in steps:  # the attempt began without a save, and only a cancelled run will not repeat it
             return "cancelled" in state and state.get("started_at") == lost.about.get("started_at")
-        return "result" not in state and state["steps"][key].get("began") == attempt
+        return "result" not in state and steps[key].get("began") == attempt
 
     def change(journal: Journal) -> None:
         journal.put(key, record, last=True)

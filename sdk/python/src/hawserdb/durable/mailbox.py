@@ -6,7 +6,7 @@
 An inbox holds the program's messages and the notices of children. Any unread message makes a listening run due, so
 the run moves all messages into its state, with the save that consumes them. These keys of the state belong to it:
 
-    inbox       the messages that the workflow has not received yet, as recorded values
+    inbox       the messages that the workflow has not received yet, as recorded values with their times of arrival
     children    the number of notices from each child that may still be active
     called_at   when the newest child was started
     polled_at   when the run last polled its children; a deleted child sends no notice
@@ -44,11 +44,13 @@ from .journal import (
     is_failure,
     values_of,
 )
+from .timers import end_suspension
 
 MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
 FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
 MAX_CONSUMED = 100  # messages that one save can consume
 MIN_POLL, MAX_POLL = 10.0, 900.0  # seconds between two polls of the children; a quarter of the newest child's age
+POLL_PER_CHILD = 0.1  # min seconds between two polls, for each awaited child
 LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
 SKEW = 1.0  # seconds by which the cluster may wake a run early
 
@@ -90,14 +92,14 @@ class Mailbox:
     def add_child(self, child: str) -> None:
         """Record a child that is about to start."""
         with self._journal.changing:
-            self._about.setdefault("children", {}).setdefault(child, 0)
+            self._journal.set_child(child, max(self.count(child), 0))
             self._about["called_at"] = self._journal.clock()
             self._about.setdefault("polled_at", self._journal.clock())
 
     def remove_child(self, child: str) -> None:
         """Forget a child that has ended, and that has no active children."""
         with self._journal.changing:
-            self._about.get("children", {}).pop(child, None)
+            self._journal.set_child(child, None)
             self.wake(child)
 
     @contextlib.contextmanager
@@ -166,6 +168,8 @@ class Mailbox:
             pass
 
     def _accept(self, message: Message) -> None:
+        if message.labels.get(NOTICE, MESSAGES) in self._about.get("waits", {}).get("for", ()):
+            end_suspension(self._about, message.sent_at.timestamp())
         if NOTICE in message.labels:
             self._note_end(message.labels[NOTICE])
         else:
@@ -175,7 +179,7 @@ class Mailbox:
     def _note_end(self, child: str) -> None:
         with self._journal.changing:
             if child in self._about.get("children", ()):
-                self._about["children"][child] += 1
+                self._journal.set_child(child, self.count(child) + 1)
                 self.wake(child)
 
     def wake(self, source: str) -> None:
@@ -189,7 +193,7 @@ class Mailbox:
             return math.inf
         polled = float(self._about.get("polled_at", 0))
         age = 0 if self._journal.is_buffer_full else polled - self._about.get("called_at", 0)
-        return polled + min(max(age / 4, MIN_POLL), MAX_POLL)
+        return polled + min(max(age / 4, MIN_POLL, POLL_PER_CHILD * len(sources)), MAX_POLL)
 
     def _poll_children(self, sources: Collection[str]) -> None:
         if self._journal.clock() + SKEW >= self._next_poll(sources):
@@ -215,6 +219,12 @@ class Mailbox:
             return self._journal.save(OPEN)
         self._about["waits"] = {"for": dict(sources), **({"until": until} if until < math.inf else {})}
         return self._journal.save(SLEEPING, min(until, self._next_poll(sources)))
+
+    def stop_waiting(self) -> None:
+        """Read the inbox of a suspended run that is replayed in any case."""
+        if "waits" in self._about:
+            self.fetch()
+            del self._about["waits"]
 
     def keeps_waiting(self, moment: float) -> bool:
         """Read the inbox of a suspended run. If nothing has happened that the run waits for, suspend it again without a replay."""

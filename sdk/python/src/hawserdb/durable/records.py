@@ -11,7 +11,8 @@ A new step changes only the end of these bytes, so that a save can append it (se
 4. all other fields
 
 A replay needs the order of all records. If a step in progress belongs before an ended step, the field ``positions``
-lists, for each record of group 3, how many records of group 2 precede it.
+lists, for each record of group 3, how many records of group 2 precede it. Many records in progress move into group 2;
+see :mod:`.pages`.
 """
 
 from __future__ import annotations
@@ -24,12 +25,12 @@ import operator
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from .._engine.journal import Record
 from .appends import Document
+from .pages import page_of, steps_in
 
 POSITIONS = "positions"
 BULKY = ("result", "result_types", "error", "attached")  # the fields of a record that may be large, and rarely change
-
-Record = dict[str, Any]
 
 _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
@@ -56,6 +57,8 @@ class Records:
         self._order: dict[str, None] = {}  # separate from _entries, so that get finds a record while it moves
         self._places = itertools.count()
         self._in_progress: set[str] = set()
+        self._paged: set[str] = set()  # the records in progress whose newest form is in a page
+        self._pages: set[str] = set()
         self._inner: dict[str, set[str]] = {}  # the keys of the steps inside of each step
         self.running: dict[str, Record] = {}
         """The records of the attempts that have begun and are not cancelled."""
@@ -65,8 +68,8 @@ class Records:
         ended = max(len(keys) - len(positions), 0)
         for position, key in zip(reversed(positions), reversed(keys[ended:]), strict=False):
             keys.insert(min(position, ended), key)  # no record is lost, even if a person has edited the state
-        for key in keys[: len(stored)]:
-            self.put(key, stored[key])
+        for key, record in steps_in({key: stored[key] for key in keys[: len(stored)]}).items():
+            self.put(key, record)
 
     def get(self, key: str) -> Record | None:
         """Return the record of a step."""
@@ -75,7 +78,7 @@ class Records:
 
     def all(self) -> dict[str, Record]:
         """Return all records, in order."""
-        return {key: self._entries[key].record for key in self._order}
+        return {key: self._entries[key].record for key in self._order if key not in self._pages}
 
     def inside(self, outer: str) -> dict[str, Record]:
         """Return in order the records of the steps inside of a step, at any depth, and those of the errors that they handled."""
@@ -111,9 +114,24 @@ class Records:
             if entry := self._entries.get(key):
                 self._set(key, entry._replace(place=next(self._places)))
 
+    def count_in_progress(self) -> int:
+        """Return the number of records that each save repeats."""
+        return len(self._in_progress)
+
+    def add_page(self, children: Mapping[str, int | None]) -> None:
+        """Move the records in progress into a page."""
+        keys = sorted(self._in_progress, key=lambda key: self._entries[key].place)
+        name, page = page_of(len(self._pages) + 1, {key: self._entries[key].record for key in keys}, children)
+        self._paged.update(keys)
+        self._in_progress = set()
+        self._pages.add(name)
+        self.put(name, page)
+
     def _set(self, key: str, entry: _Entry) -> None:
         old = self._entries.get(key)
-        if old and key not in self._in_progress:
+        if key in self._paged:
+            self._paged.remove(key)
+        elif old and key not in self._in_progress:
             self._stale = min(self._stale, old.place)
         if old and old.place != entry.place:
             del self._order[key]
@@ -133,7 +151,7 @@ class Records:
         stale = -1 if first else self._stale
         newest = ((key, self._entries[key]) for key in reversed(self._order))
         changed = itertools.takewhile(lambda item: item[1].place >= stale, newest)
-        ended = [entry for key, entry in changed if key not in self._in_progress][::-1]
+        ended = [entry for key, entry in changed if key not in self._in_progress and key not in self._paged][::-1]
         kept = bisect.bisect_left(self._written, stale)
         self._written[kept:] = [entry.place for entry in ended]
         self._stale = math.inf

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._engine.journal import FAILED
+from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
 from ..errors import HawserError, OwnershipLost, TooLarge
 from ..hold import now
@@ -62,7 +63,7 @@ def resume(
         execution = Execution(journal)
         on_begin(execution)
         if execution.run_child or journal.open_questions():
-            journal.about.pop("waits", None)
+            execution.mailbox.stop_waiting()
         elif execution.mailbox.keeps_waiting(execution.clock()):
             raise Stopped
         try:
@@ -89,6 +90,8 @@ def resume(
         _sleep(execution, pause)
         if execution.draining.done():
             break
+    if execution.awaited or execution.is_waiting or execution.wake < math.inf:
+        withdraw_unreached(execution.replay.shared)
     with contextlib.suppress(OwnershipLost):
         if execution.awaited and not execution.is_waiting:
             execution.mailbox.suspend(execution.awaited, execution.wake)
@@ -177,6 +180,7 @@ def _with_mailbox(execution: Execution) -> Iterator[None]:
         yield
     finally:
         execution.mailbox.close()
+        execution.stay.park(is_parked=False)
         if "children" in execution.journal.about and not execution.journal.claim.over.done():
             try:
                 cancel_abandoned(execution)
@@ -207,6 +211,7 @@ def _succeed(execution: Execution, result: Any) -> None:
         return journal.save(CANCELLED)
     kept = execution.values.pack("result", result, "the result of the run")
     journal.about |= kept
+    withdraw_unreached(execution.replay.shared)
     try:
         journal.save(DONE, is_last=True)
     except TooLarge:

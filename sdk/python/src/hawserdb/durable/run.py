@@ -170,8 +170,8 @@ class Run:
 
         Args:
             until: Seconds, a ``timedelta``, or the ``datetime`` at which the sleep ends.
-            key: Names the sleep. Without a key, a sleep is identified by the step or question before
-                it, its duration and its source line. Give a key to sleeps on the threads of a pool.
+            key: Names the sleep. Without a key, a sleep is identified by the step, question or child before
+                it, and its duration. Give a key to sleeps on the threads of a pool.
 
         Raises:
             Invalid: ``until`` is no duration of up to 30 years, and no ``datetime``.
@@ -219,7 +219,7 @@ class Run:
             raise Unwound
         return execution.ask(question, choices, deadline=deadline, default=default)
 
-    def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
+    def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
         """Wait for the run's next message, and return it. While the run waits, it needs no process.
 
         Each message is received once, in the order of arrival, and a replay gets the same messages.
@@ -229,6 +229,7 @@ class Run:
             timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
                 run first reached this call.
             default: The result after the timeout.
+            key: Names the receive, as for :meth:`durable.Run.sleep`.
 
         Returns:
             The value that was sent. The payload of any other client is decoded as JSON, or else as text, or stays bytes.
@@ -236,11 +237,12 @@ class Run:
         Raises:
             Invalid: The default cannot be recorded, or ``timeout`` is out of range.
         """
-        return self._perform(self._receive(timeout, default))
+        return self._perform(self._receive(timeout, default, key))
 
-    def _receive(self, timeout: When | None, default: Any) -> StepCall:
+    def _receive(self, timeout: When | None, default: Any, key: str) -> StepCall:
         fallback = self._execution.values.pack("result", default, "the default")
-        return _waiting(Kind.RECEIVE, RECEIVE, deadline=_timeout_of(timeout), default=fallback)
+        name = f"(receive {key})" if key and self._execution.journal.format >= 4 else RECEIVE  # earlier formats count receives
+        return _waiting(Kind.RECEIVE, name, is_keyless=name == RECEIVE, deadline=_timeout_of(timeout), default=fallback)
 
     def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
@@ -314,7 +316,7 @@ class Run:
         Raises:
             Invalid: The call is inside of a step, where a replay would not reach it.
         """
-        step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True)
+        step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True, full_name=f":{key}")
         journal, outer = self._execution.journal, self._execution.scope().outer
         if outer:
             raise Invalid(f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself")
@@ -483,12 +485,12 @@ class AsyncRun:
         except Unwound:  # other branches register their cleanup first, so end as a new operation does
             return await self.sync._perform_async(_waiting(Kind.STEP, name_of_question(question), is_keyless=False))
 
-    async def receive(self, *, timeout: When | None = None, default: Any = None) -> Any:
+    async def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
         """Wait for the run's next message, while other steps continue. See :meth:`durable.Run.receive`.
 
         If asyncio cancels the caller, no message is lost.
         """
-        return await self.sync._perform_async(self.sync._receive(timeout, default))
+        return await self.sync._perform_async(self.sync._receive(timeout, default, key))
 
     async def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run, and return its result. See :meth:`durable.Run.call` for parameters and errors.

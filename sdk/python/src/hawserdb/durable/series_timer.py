@@ -19,7 +19,7 @@ from .._wake import QUEUE, WAKE, millis
 from ..agent import Owned
 from ..client import Hawser
 from ..errors import Busy, NotFound, OwnershipLost
-from .journal import PREFIX
+from .journal import PREFIX, TAGS
 from .series import EPOCH, UTC, Series
 from .workflow import AnyWorkflow
 
@@ -33,6 +33,7 @@ class SeriesTimer:
     def __init__(self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]) -> None:
         self._hawser, self._workflow, self.series, self._is_stopped = hawser, workflow, series, is_stopped
         self.name = TIMERS + series.name
+        self._topic = TAGS[0] + workflow.full_name  # as in 0.3.0, so that its workers share the timer
         self._check_at = EPOCH
 
     def fire(self, grant: Grant) -> None:
@@ -52,7 +53,7 @@ class SeriesTimer:
             labels |= version.labels if (version := agent.show().version) else {}
         if self._check_at == EPOCH or labels != self._labels(coming):
             coming = self._advance()
-            wake = int(labels.get(WAKE, 0)) / 1000 if labels.get(TOPIC) == self._workflow._tagged_name else 0
+            wake = int(labels.get(WAKE, 0)) / 1000 if labels.get(TOPIC) == self._topic else 0
             if not (self.series.is_foreign or moment.timestamp() < wake <= coming.timestamp()):
                 with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=0) as own:
                     self._set(own, coming)
@@ -69,7 +70,7 @@ class SeriesTimer:
         return datetime.datetime.fromtimestamp(self._hawser._clock.read(), UTC)
 
     def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
-        return {QUEUE: PREFIX[:-1], TOPIC: self._workflow._tagged_name, LISTEN: "false", WAKE: str(millis(due.timestamp()))}
+        return {QUEUE: PREFIX[:-1], TOPIC: self._topic, LISTEN: "false", WAKE: str(millis(due.timestamp()))}
 
     def _set(self, own: Owned, due: datetime.datetime) -> None:
         own.save({"series": self.series.name}, labels=self._labels(due))

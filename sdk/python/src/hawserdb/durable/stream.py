@@ -119,7 +119,7 @@ def error_of(attempt: Attempt) -> Exception | None:
 def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) -> None:
     """Discard the chunks of an earlier execution before a step runs again. A crashed process may have saved no sign of them."""
     if record:
-        may_have_chunks = "began" in record or STREAMED in journal.about
+        may_have_chunks = "began" in record or "bypassed" in record or STREAMED in journal.about
     else:  # an attempt that began without a save leaves no record if its process dies
         may_have_chunks = journal.format >= 3 and journal.about.get("starts", 0) > 1
     if may_have_chunks:

@@ -53,6 +53,13 @@ _enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
 """The timers that the caller's task has set, and those that its parent had set when it created the task."""
 
 
+def end_suspension(about: dict[str, Any], arrival: float) -> None:
+    """Stop the clock of a suspended run at the arrival of an awaited message. From then on the run only waits for a worker."""
+    if "suspended" in about:
+        moment, since, until = about["suspended"]
+        about["suspended"] = [moment, since, min(until, arrival)]
+
+
 class Timers:
     """The clock of a run, and the timers of one execution. It is used on the thread of the event loop."""
 

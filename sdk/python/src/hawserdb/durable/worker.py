@@ -26,7 +26,7 @@ from .claim import log
 from .control import cancel_children
 from .execution import Execution
 from .futures import fire
-from .journal import CANCELLED, OPEN, PREFIX, STATUS, WAITING, Journal, limit_labels, values_of, wake_of
+from .journal import CANCELLED, OPEN, PREFIX, STATUS, TAGS, WAITING, Journal, limit_labels, values_of, wake_of
 from .loops import run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters
@@ -113,7 +113,7 @@ class Worker:
         """Hold the locks that show the workflows of this worker, and keep the timers of their series set."""
         # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
         concurrent.futures.wait([self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED)
-        presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
+        presence = Presence(self._hawser, (tag + one.full_name for one in self._workflows for tag in ("", *TAGS)))
         logged: dict[str, str] = {}  # the last error of each job
 
         def attempt(job: str, call: Callable[[], object]) -> None:

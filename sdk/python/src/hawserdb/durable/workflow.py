@@ -32,6 +32,7 @@ from ..client import Hawser, client_of
 from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from ..hold import TTL
 from ..version import Version
+from . import functions
 from .aio import AnyHawser, sync_client
 from .claim import log
 from .control import propagate_cancellation, save_if_unowned
@@ -43,10 +44,12 @@ from .journal import (
     CANCELLED,
     DONE,
     FORMAT,
+    LAYOUT,
     OPEN,
     PREFIX,
     STATUS,
     TAG,
+    TAGS,
     Journal,
     agent_of,
     display_name,
@@ -103,12 +106,13 @@ class WorkflowFunction(Generic[P, R]):
             self.full_name = f":{name}"
         self._tagged_name = TAG + self.full_name
         self._names = {
-            self._tagged_name,
+            *(tag + self.full_name for tag in TAGS),
             self.full_name,
             self.full_name.rpartition(":")[2],
             function.__name__,
         }  # older runs have a bare name
         self._function = function
+        functions.declared.add(self.full_name)
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
 
@@ -162,7 +166,7 @@ class WorkflowFunction(Generic[P, R]):
     def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any], parent: Mapping[str, Any] | None = None) -> Any:
         """Save the first version of a run. If the agent has a state, return that instead."""
         state: dict[str, Any] = {
-            "format": FORMAT,
+            "format": LAYOUT,
             "workflow": self._tagged_name,
             "started_at": agent._db._clock(),
             **({"parent": parent} if parent else {}),

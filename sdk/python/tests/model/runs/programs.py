@@ -24,6 +24,7 @@ A step or child with a ``handler`` catches its error. An ``edit`` makes version 
 from __future__ import annotations
 
 import collections
+import itertools
 from collections.abc import Iterator
 from typing import Any
 
@@ -99,9 +100,13 @@ def can_fail(op: Op) -> bool:
 
 def is_sound(plan: Plan) -> bool:
     """Report whether a plan can be rendered, and whether the replay rules give it exactly the results of the reference."""
+    return all(_is_well_formed(each) and _is_unambiguous(each, rolls_back(plan)) for each in workflows_of(plan["workflows"]))
+
+
+def rolls_back(plan: Plan) -> bool:
+    """Report whether version 0 may execute a run after version 1."""
     deploys = [event for event in plan["events"] if event["kind"] == "deploy"]
-    rolls_back = len(deploys) > 1 or any("stop" not in event for event in deploys)
-    return all(_is_well_formed(each) and _is_unambiguous(each, rolls_back) for each in workflows_of(plan["workflows"]))
+    return len(deploys) > 1 or any("stop" not in event for event in deploys)
 
 
 def _is_well_formed(workflow: Op) -> bool:
@@ -137,6 +142,10 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
         vanishes = op.get("edit") in ("move", "rekey", "rename") or (is_removed and not op.get("kept"))
         if op["kind"] == "step" and vanishes and names[op["name"]] > 1:
             return False
+    for body in [workflow["body"], *(branch for op in ops for branch in op.get("branches", ()))]:
+        old, new = version_of(body, 0), version_of(body, 1)
+        if _moves_wait_back(old, new) or (rolls_back and _moves_wait_back(new, old)):
+            return False
     segments: list[list[Op]] = [[]]  # the operations between two anchors that no edit touches
     for previous, op in zip([{}, *workflow["body"]], workflow["body"], strict=False):
         if op["kind"] in ANCHORS and not op.keys() & {"edit", "handler"} and previous.get("edit") != "swap":
@@ -148,3 +157,14 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
         if any("edit" in op for op in segment) and max(waits.values(), default=0) > 1:
             return False
     return True
+
+
+def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
+    """Report whether a wait without a key moves behind an anchor. That looks like a removed wait, followed by another one."""
+    positions = {op["id"]: position for position, op in enumerate(new)}
+    return any(
+        second["kind"] in ANCHORS
+        and positions[first["id"]] > positions[second["id"]]
+        and any(op["kind"] in WAITS and "key" not in op for op in operations([first]))
+        for first, second in itertools.combinations([op for op in old if op["id"] in positions], 2)
+    )

@@ -72,9 +72,13 @@ class Run:
     repeats: int = 0  # the repetitions of steps with once that a person has allowed
     is_cancelled: bool = False
     before_cancel: set[str] = field(default_factory=set)  # the operations that were reached before that
+    bodies: dict[int, list[Op]] = field(default_factory=dict)  # a cache, by version
 
     def body(self, version: int | None = None) -> list[Op]:
-        return programs.version_of(self.workflow["body"], self.executions[-1].version if version is None else version)
+        version = self.executions[-1].version if version is None else version
+        if version not in self.bodies:
+            self.bodies[version] = programs.version_of(self.workflow["body"], version)
+        return self.bodies[version]
 
     def ops(self, *versions: int) -> dict[str, Op]:
         """Return the operations of some versions, by default of both. An item of a pool is a step."""

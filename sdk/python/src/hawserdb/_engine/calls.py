@@ -1,0 +1,183 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The free records of steps and children: which one belongs to a call, and which ones a new call may replace.
+
+These fields of format 4 identify a call:
+
+    fn      the full name of the function or the workflow
+    call    the program gave no key, so the function and the arguments are the identity
+    state   two digests of simple values: in the closure and self, and also in arguments that are compared only by class
+    code    the digest of the workflow's file, where a rule needs it
+"""
+
+from __future__ import annotations
+
+import collections
+import itertools
+from collections.abc import Container, Iterator
+from typing import NamedTuple
+
+from .journal import Record, Records, has_outcome, settled
+from .operation import Operation, Program
+from .scope import Scope
+
+MAX_COMPARED = 100  # records that one call is compared with
+MAX_MATCHED = 10  # records that are tried with older versions of the arguments' classes, which is slow
+
+Index = tuple[str, ...]
+
+
+class Doubt(NamedTuple):
+    """The free records that a new call may replace."""
+
+    keys: list[str]
+    difference: str = ""  # set if the call may be the first of these records itself
+
+
+class Calls:
+    """Indexes the records of steps and children that this replay has not taken."""
+
+    def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
+        self._code, self._records, self._dormant = scope.shared.code, records, dormant
+        self._free: dict[Index, dict[str, None]] = collections.defaultdict(dict)  # each in the order of the keys' numbers
+        self._indexes: dict[str, list[Index]] = {}
+        self._numbers: dict[str, int] = {}
+        self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)  # by short name, and by anchor
+        self._states: dict[Index, set[str]] = collections.defaultdict(set)  # by function and arguments
+        self._binding = {key for key in settled(scope.records) if key in records and _is_binding(records[key])}
+        for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
+            self._numbers[key], self._indexes[key] = number, [*self._indexes_of(name, records[key])]
+            for index in self._indexes[key]:
+                self._free[index][key] = None
+
+    def _indexes_of(self, name: str, record: Record) -> Iterator[Index]:
+        function, anchor, digests = record.get("fn", ""), record.get("anchor", ""), record["args"].split(" ")
+        self._functions["name", name][function] = self._functions["anchor", anchor][function] = None
+        self._states[function, digests[0]].add(state := _state_of(record)[1])
+        yield from [("name", name, function), ("anchor", anchor), ("anchor", anchor, function)]
+        for digest in digests:
+            yield from [("args", function, digest), ("call", name, function, digest), ("call", name, function, digest, state)]
+        yield from [("once",)] if "once" in record else []
+        if not (has_outcome(record) or record.keys() & {"once", "unkept", "child", "cancelled"}):
+            yield ("began",) if "began" in record else ("ready", anchor)
+
+    def take(self, key: str) -> None:
+        """Record that a record is no longer free."""
+        for index in self._indexes.pop(key, ()):
+            self._free[index].pop(key, None)
+
+    def excuse(self, key: str) -> None:
+        """Record that a person allows new calls to replace a record."""
+        self._binding.discard(key)
+
+    def binding(self) -> list[str]:
+        """Return the free records that the program was expected to reach."""
+        return sorted(key for key in self._indexes if key in self._binding and key not in self._dormant)
+
+    def after(self, anchor: str) -> Iterator[str]:
+        """Yield the free records with an anchor."""
+        return self._find("anchor", anchor)
+
+    def pop_unfinished(self, anchor: str) -> list[str]:
+        """Return, once, the free steps that may be repeated, and that were running, or were due for an attempt after an anchor."""
+        return [*self._free.pop(("began",), ()), *self._free.pop(("ready", anchor), ())]
+
+    def _find(self, *index: str) -> Iterator[str]:
+        return itertools.islice(self._free.get(index, ()), MAX_COMPARED)
+
+    def own(self, op: Operation) -> str:
+        """Return the record that certainly belongs to a call without a key, or an empty string."""
+        if key := self._first_equal(op, self._names_of(op), op.origin.state):
+            return key
+        key = self.similar(op)
+        owner, state = _state_of(self._records.get(key, {}))
+        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self.has_twins(key))) else ""
+
+    def similar(self, op: Operation) -> str:
+        """Return a record that differs from a call only in its objects' state, which may hold a counter or a time.
+
+        If the workflow's file has changed too, another state of ``self`` or the closure may mean another call.
+        """
+        fallback = ""
+        for key in self._equal(op, self._names_of(op)):
+            if _state_of(self._records[key])[0] == op.origin.owner:
+                return key
+            if not fallback and self._has_same_code(key):
+                fallback = key
+        return fallback
+
+    def has_twins(self, key: str) -> bool:
+        """Report whether only the state of their objects distinguishes a record from another one."""
+        record = self._records[key]
+        return len(self._states[record.get("fn", ""), record["args"].partition(" ")[0]]) > 1
+
+    def _has_same_code(self, key: str) -> bool:
+        return self._records[key].get("code") == self._code.digest
+
+    def _vanished(self, op: Operation, *index: str) -> list[str]:
+        """Return the recorded functions that the code no longer has."""
+        return [name for name in self._functions.get(index, ()) if name != op.function and not self._code.has_function(name)]
+
+    def _names_of(self, op: Operation) -> list[str]:
+        """Return the full name of a call's function, and its name before a move, unless other moves are possible too."""
+        vanished, recorded = self._vanished(op, "name", op.name), self._functions.get(("name", op.name), ())
+        has_rival = any(name != op.function and name not in recorded for name in op.origin.namesakes)
+        return [op.function, *(vanished if len(vanished) == 1 and not has_rival else ())]
+
+    def _first_equal(self, op: Operation, functions: list[str], state: str) -> str:
+        found = (self._find("call", op.name, function, digest, state) for function in functions for digest in op.args.split(" "))
+        firsts = (next((key for key in keys if _shares_digest(op, self._records[key])), "") for keys in found)
+        return min(filter(None, firsts), key=self._numbers.__getitem__, default="")
+
+    def _equal(self, op: Operation, functions: list[str]) -> list[str]:
+        """Return the free records of some functions with a call's short name and arguments."""
+        found = {key for name in functions for digest in op.args.split(" ") for key in self._find("call", op.name, name, digest)}
+        if equal := [key for key in found if _shares_digest(op, self._records[key])]:
+            return sorted(equal, key=self._numbers.__getitem__)
+        others = itertools.islice((key for name in functions for key in self._find("name", op.name, name)), MAX_MATCHED)
+        return [key for key in others if op.has_args_of(self._records[key])]
+
+    def doubt(self, op: Operation, anchor: str, program: Program | None) -> Doubt | None:
+        """Return the records that a new call may replace, if there are any. Without ``program``, assume the worst."""
+        if not (op.function and self._indexes):
+            return None
+
+        def is_queued() -> bool:  # a queued task may still reach the record
+            return bool(program and not op.once and program.has_queued_tasks)
+
+        def may_replace(key: str) -> bool:
+            record = self._records[key]
+            if key not in self._binding or (key in self._dormant and not set(record["handles"]).issubset(op.handles)):
+                return False
+            return not ("side" in record and self._has_same_code(key) and (op.blocks or is_queued()))
+
+        if not op.has_key:
+            functions = [op.function, *self._vanished(op, "name", op.name)]
+            if keys := [*filter(may_replace, self._equal(op, functions))]:
+                return Doubt(keys[:1], "another object or module")
+            key = next(filter(may_replace, (key for name in functions for key in self._find("name", op.name, name))), "")
+            if key and not is_queued():
+                return Doubt([key], "other arguments")
+        indexes: list[Index] = [("args", op.function, digest) for digest in op.args.split(" ")]
+        indexes += [("anchor", anchor, name) for name in self._vanished(op, "anchor", anchor) if name]
+        indexes += [("once",)] if op.once else []
+        keys = sorted({key for index in indexes for key in self._free.get(index, ()) if may_replace(key)})
+        return Doubt(keys) if keys else None
+
+
+def _state_of(record: Record) -> tuple[str, str]:
+    owner, state = record.get("state", ("", ""))
+    return owner, state
+
+
+def _shares_digest(op: Operation, record: Record) -> bool:
+    """Report whether the arguments are equal, apart from fields with defaults that one side lacks."""
+    ours, theirs = op.args.split(" "), record["args"].split(" ")
+    return ours[0] in theirs or theirs[0] in ours
+
+
+def _is_binding(record: Record) -> bool:
+    """Report whether a settled record may have had an effect that a new call must not repeat."""
+    was_stopped = "cancelled" in record and not (has_outcome(record) or {"once", "began"} <= record.keys())
+    return not (was_stopped or "optional" in record)
