@@ -162,7 +162,7 @@ class Process:
         """Count a saved message as received: it stays consumed, even if a deploy removes its receive."""
         stored = Journal(self.world.stored)
         for step, op in self.started.items():
-            if self.run.inbox and "edit" in op and (stored.step(step.key) or {}).get("result") == self.run.inbox[0][0]:
+            if self.run.inbox and (stored.step(step.key) or {}).get("result") == self.run.inbox[0][0]:
                 self.saw(op, self.run.inbox[0][0])
 
     def settle(self):

@@ -1,0 +1,305 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The rules of docs/reference/replay.md, with deploys that change real modules. tests/model generates further cases."""
+
+from __future__ import annotations
+
+import importlib
+import itertools
+import sys
+import textwrap
+
+import pytest
+from runs import advance
+
+from hawserdb import durable
+from hawserdb.durable import decorator, functions, replay
+
+HEAD = """
+import asyncio, datetime, random
+from hawserdb import durable
+from test_durable_rules import note
+DAY = 86400
+"""
+CHECK = "@durable.step\ndef check(order):\n    return note(__name__)\n"
+ACCOUNT = """
+class Account:
+    def __init__(self, name):
+        self.name, self.session = name, SESSION
+    @durable.step(OPTIONS)
+    async def balance(self):
+        return note(self.name)
+"""
+
+calls = []
+
+
+def note(text):
+    calls.append(text)
+    return text
+
+
+class Program:
+    """The run "a" of a coroutine workflow, whose code a test replaces."""
+
+    def __init__(self, db, folder, monkeypatch):
+        self.db, self.folder, self.monkeypatch, self.numbers, self.modules = db, folder, monkeypatch, itertools.count(), {}
+
+    def deploy(self, *lines, top="", days=0, **modules):
+        """Load new code as a new process would, and continue the run."""
+        self.unload()
+        body = textwrap.indent("\n".join(lines), "    ")
+        imports = "".join(f"import {name}\n" for name in modules)
+        self.modules = {**modules, "ruled": f"{imports}{top}\n@durable.workflow\nasync def order(run):\n{body}\n"}
+        (folder := self.folder / str(next(self.numbers))).mkdir()
+        for name, text in self.modules.items():
+            (folder / f"{name}.py").write_text(HEAD + text)
+        self.monkeypatch.setattr(sys, "path", [str(folder), *(path for path in sys.path if not path.startswith(str(self.folder)))])
+        self.monkeypatch.setattr(functions, "declared", set())
+        self.monkeypatch.setattr(decorator, "_modules", type(decorator._modules)(dict))
+        self.workflow = importlib.import_module("ruled").order
+        return self.go(days)
+
+    def unload(self):
+        for name in self.modules:
+            del sys.modules[name]
+
+    def go(self, days=0):
+        """Return the run's result, its questions or its state."""
+        found = advance(self.db, self.workflow, "a", days)
+        return " | ".join(found.questions) or found.state if isinstance(found, durable.RunStatus) else found
+
+    def answer(self, value, question=""):
+        durable.answer("a", value, question=question)
+        return self.go()
+
+    def send(self, value):
+        durable.send("a", value)
+        return self.go()
+
+
+@pytest.fixture
+def program(db, tmp_path, monkeypatch):
+    monkeypatch.setattr(replay, "GRACE", 0.1)
+    calls.clear()
+    yield (program := Program(db, tmp_path, monkeypatch))
+    program.unload()
+
+
+WAIT = "await run.sleep(900 * DAY, key='end')"
+
+
+def test_a_step_does_not_get_the_result_of_its_namesake(program):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert program.deploy("return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK) == ["fraud", "stock"]
+    assert calls == ["stock", "fraud"]
+
+
+@pytest.mark.usefixtures("format_3")
+def test_an_old_record_without_a_module_needs_a_person_once_it_has_a_namesake(program):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert "another object or module" in program.deploy("return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK)
+    assert "another object or module" in program.answer("again")
+    assert (program.answer("keep"), calls) == (["fraud", "stock"], ["stock", "fraud"])
+
+
+@pytest.mark.parametrize("old", [{}, {"stock": "from store import check"}])
+def test_a_moved_function_keeps_its_result(program, old):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert program.deploy("return store.check(1)", store=CHECK, **old) == "stock"
+
+
+def test_a_renamed_function_keeps_its_result_under_its_old_name(program):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert program.deploy("return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')") == "stock"
+
+
+def test_a_function_that_may_have_moved_to_either_of_two_modules_needs_a_person(program):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert "another object or module" in program.deploy("fraud.check(1), store.check(1)", store=CHECK, fraud=CHECK)
+
+
+def test_a_key_does_not_get_the_result_of_a_decorated_function_with_that_name(program):
+    program.deploy("stock.check(1)", WAIT, stock=CHECK)
+    assert program.deploy("return [await run.step('check', str, 1), stock.check(1)]", stock=CHECK) == ["1", "stock"]
+
+
+def test_children_with_one_short_name_keep_their_own_runs(program):
+    child = "@durable.workflow\ndef check(run):\n    pass"
+    program.deploy("note((await run.spawn(stock.check)).id)", WAIT, stock=child)
+    new, old = program.deploy("return [(await run.spawn(each.check)).id for each in (fraud, stock)]", stock=child, fraud=child)
+    assert new != old == calls[0]
+
+
+def account(session="1", options=""):
+    return ACCOUNT.replace("SESSION", session).replace("OPTIONS", options)
+
+
+@pytest.mark.usefixtures("each_format")
+def test_a_method_of_another_object_needs_a_person_after_a_deploy(program):
+    program.deploy("await Account('anna').balance()", WAIT, top=account())
+    both = "return [await Account(name).balance() for name in ('bert', 'anna')]"
+    assert "another object" in program.deploy(both, top=account())
+    assert (program.answer("again"), calls) == (["bert", "anna"], ["anna", "bert"])
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program, has_key):
+    top = account("random.random()", "key=lambda self: self.name" * has_key)
+    assert program.deploy("await Account('anna').balance()", WAIT, top=top) == program.go() == "sleeping"
+    found = program.deploy("return await Account('anna').balance()", top=top)
+    assert (found if has_key else program.answer("keep"), calls) == ("anna", ["anna"])
+
+
+@pytest.mark.parametrize("call", ["Account(name).balance()", "run.step(name, lambda: note(name))", "fetch(name)"])
+def test_tasks_may_pass_a_semaphore_in_another_order(program, call):
+    lines = [
+        "slots, found = asyncio.Semaphore(2), {}",
+        "async def one(name):",
+        "    async with slots:",
+        f"        found[name] = await {call}",
+        "        await run.sleep(DAY * (name in 'cd'), key=name)",
+        "await asyncio.gather(*map(one, ORDERS.pop()))",
+        "return found",
+    ]
+    top = account() + "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n    return note(name)"
+    assert program.deploy(*lines, top=top) == "sleeping"
+    assert (program.go(days=2), sorted(calls)) == ({name: name for name in "abcdef"}, [*"abcdef"])
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "asks"),
+    [
+        ("'pay', lambda: note('pay')", "'audit', lambda: note('audit')); await run.step('pay', lambda: note('pay')", False),
+        ("'pay', note, 'pay'", "'audit', note, 'audit'", False),
+        ("'pay', note, 'pay'", "'charge', note, 'pay'", True),
+        ("'pay', note, 'pay', once=True", "'audit', str, once=True", True),
+        ("'pay', lambda: note('pay')", "'charge', lambda: note('charge')", True),
+    ],
+)
+def test_a_new_step_runs_unless_it_may_replace_a_record(program, old, new, asks):
+    program.deploy(f"await run.step({old})", WAIT)
+    found = program.deploy(f"await run.step({new})", WAIT)
+    assert (found.startswith("The program has changed"), calls) == (asks, ["pay"] if asks else ["pay", "audit"])
+
+
+def test_a_race_keeps_its_winner_after_an_added_step(program):
+    race = [
+        "async def late(): await asyncio.to_thread(threading.Event().wait, 0.05); return await run.step('late', str, 'late')",
+        "tasks = [asyncio.ensure_future(each) for each in (late(), run.step('early', WON.wait, 120))]",
+        "note((await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED))[0].pop().result())",
+        "WON.set(), await asyncio.gather(*tasks)",
+        WAIT,
+    ]
+    program.monkeypatch.setattr(replay, "GRACE", 120)
+    for added in ("pass", "await run.step('audit', int)"):
+        program.deploy(added, *race, top="import threading\nWON = threading.Event()")
+    assert calls == ["late", "late"]
+
+
+def test_a_step_may_be_added_before_a_recorded_cancellation(program):
+    start = "task = asyncio.ensure_future(run.sleep(DAY)); await run.step('quote', int)"
+    program.deploy(start, "task.cancel()", WAIT)
+    assert program.deploy(start, "await run.step('audit', note, 'audit')", "task.cancel()", WAIT) == "sleeping"
+    assert calls == ["audit"]
+
+
+@pytest.mark.parametrize("steps", ["", "ab", "ba", "abc"])
+def test_a_sleep_keeps_its_end_when_the_steps_before_it_change(program, steps):
+    lines = "for key in {!r}: await run.step(key, note, key)\nawait run.sleep(10 * DAY)"
+    program.deploy(lines.format("a"))
+    assert (program.deploy(lines.format(steps), days=9), program.go(days=11)) == ("sleeping", None)
+
+
+@pytest.mark.parametrize(("new", "end"), [(14, 14), (2, 7), (8, 10)])
+def test_a_changed_sleep_counts_from_its_start_or_ends_by_its_deadline(program, new, end):
+    program.deploy("await run.sleep(10 * DAY)")
+    program.deploy(f"await run.sleep({new} * DAY)", days=5)
+    assert (program.go(end - 0.1), program.go(end + 0.1)) == ("sleeping", None)
+
+
+def test_a_removed_sleep_does_not_end_an_equal_one_after_the_next_question(program):
+    program.deploy("await run.sleep(DAY)", "await run.ask('Begin?')")
+    program.go(days=2)
+    durable.answer("a", "yes")
+    assert program.deploy("await run.ask('Begin?')", "await run.sleep(DAY)", days=2) == "sleeping"
+
+
+@pytest.mark.usefixtures("each_format")
+def test_a_receive_does_not_get_the_timeout_of_a_removed_one(program):
+    rest = "await run.step('ask', int)", "return await run.receive(timeout=DAY)"
+    program.deploy("await run.receive(timeout=0)", *rest)
+    durable.send("a", "yes")
+    assert program.deploy(*rest) == "yes"
+
+
+def test_a_message_goes_to_two_receives_only_if_a_person_allows_it(program):
+    program.deploy("await run.receive()", WAIT)
+    program.send("first")
+    assert "added receive" in program.deploy("return [await run.receive(timeout=DAY), await run.receive()]")
+    assert (program.answer("again"), program.send("second")) == ("sleeping", ["first", "second"])
+
+
+def test_an_added_receive_with_a_key_waits_for_a_new_message(program):
+    program.deploy("await run.receive()", WAIT)
+    program.send("first")
+    program.deploy("return [await run.receive(key='coupon'), await run.receive()]")
+    assert program.send("second") == ["second", "first"]
+
+
+def test_computed_timeouts_keep_the_order_of_messages(program):
+    lines = "found = [await run.receive(timeout=days * DAY) for days in LEFT.pop()]", WAIT, "return found"
+    program.deploy(*lines, top="LEFT = [(1, 1), (2, 1), (2, 1)]")
+    durable.send("a", "first")
+    assert (program.send("second"), program.go(days=901)) == ("sleeping", ["first", "second"])
+
+
+def test_a_question_is_withdrawn_and_keeps_its_deadline(program):
+    ship = "return await run.ask('Ship?', timeout=2 * DAY, default='late')"
+    program.deploy(ship)
+    assert program.deploy("await run.ask('Pack?')", ship) == "Pack?"
+    durable.answer("a", "yes")
+    assert program.go(days=3) == "late"
+
+
+@pytest.mark.usefixtures("each_format")
+@pytest.mark.parametrize(
+    "wait",
+    [
+        "await asyncio.wait_for(run.receive(), DAY)",
+        "await first(run.sleep(DAY), run.receive())",
+        "await first(asyncio.sleep(DAY), run.receive())",
+    ],
+)
+def test_a_message_before_the_deadline_wins_after_an_outage(program, wait):
+    first = "async def first(*waits):\n  done, _ = await asyncio.wait([*map(asyncio.ensure_future, waits)], return_when='FIRST_COMPLETED')"
+    assert program.deploy(f"return {wait}", top=f"{first}\n  return done.pop().result()") == "sleeping"
+    durable.send("a", "in time")
+    assert program.go(days=2) == "in time"
+
+
+@pytest.mark.parametrize(
+    "wait", ["await asyncio.to_thread(time.sleep, 1)", "for _ in range(20): await asyncio.sleep(0.05)"], ids=["thread", "poll"]
+)
+def test_a_receive_does_not_stop_a_task_that_waits_outside_of_steps(program, wait):
+    lines = "reply = asyncio.ensure_future(run.receive())", wait, "await run.step('send', note, 'mail')", "await reply"
+    assert (program.deploy(*lines, top="import time"), calls) == ("sleeping", ["mail"])
+
+
+def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
+    program.deploy("await run.receive()", "await run.step('close', durable.send, 'a', 'in the inbox')")
+    durable.send("a", "read")
+    program.send("in the state")
+    assert str(durable.status("a")).endswith("is done, with 2 unread messages")
+
+
+def test_many_waiting_children_are_listed_replayed_and_cancelled(program, db):
+    child = "@durable.workflow\ndef page(run, number):\n    return number"
+    program.deploy("await asyncio.gather(*(run.call(page, number) for number in range(40)))", top=child)
+    assert len(db.agent("runs/a").load()["steps"]) < len(durable.status("a").steps) == 40
+    first = durable.status("a").steps["(call page)"].split("'")[1]
+    advance(db, sys.modules["ruled"].page, first, args=[0])
+    assert (program.go(), len(durable.status("a").steps)) == ("sleeping", 39)
+    durable.cancel("a")
+    assert sorted(run.state for run in durable.list("a", ended=True)) == ["cancelled"] * 40 + ["done"]
