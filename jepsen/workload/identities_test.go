@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -72,11 +73,14 @@ func TestIdentities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var chains map[string]check.Chain
-	cluster.Eventually("what was on its way at the end is over", func() (err error) {
-		chains, err = workload.Final(t.Context(), admin, 1, ops)
-		return err
-	})
+	last := uint64(1) // a follower may not have applied the acknowledged saves yet
+	for _, op := range ops {
+		last = max(last, op.Revision)
+	}
+	chains, err := workload.Final(t.Context(), admin, hawser.Revision(last), ops)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, v := range w.Check(ops, check.Final{"n": chains}) {
 		if t.Logf("%s: %d checked, %s", v.Name, v.Checked, v.Note); !v.Good() {
 			t.Errorf("%+v", v)

@@ -248,24 +248,40 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 			return nil, fmt.Errorf("agent %s is listed after %s", a.ID.Name, last)
 		}
 		last = a.ID.Name
-		chain := make(check.Chain, a.Head)
-		for v, err := range node.Agent(a.ID.Name).Versions(ctx, client.MinRevision(at)) {
-			if err != nil {
-				return nil, err
-			}
-			made := check.Version{Value: values[v.SHA256], Revision: uint64(v.Revision), Epoch: v.Epoch, Txn: v.Txn}
-			if made.Value == "" {
-				made.Value = unknownContent(v.SHA256)
-			}
-			if v.Number == 0 || v.Number > uint64(len(chain)) {
-				return nil, fmt.Errorf("agent %s has %d versions, and one with the number %d", a.ID.Name, len(chain), v.Number)
-			}
-			made.Parent = v.Parent
-			chain[v.Number-1] = made
+		if chains[a.ID.Name], err = readChain(ctx, node, a, at, values); err != nil {
+			return nil, err
 		}
-		chains[a.ID.Name] = chain
 	}
 	return chains, nil
+}
+
+// readChain returns the versions of a listed agent. values maps hashes to the values that clients saved.
+//
+// A save that was in flight at the end may commit after the revision at, and a client with several
+// endpoints may send this read to another node than the listing. The read therefore waits for the
+// listed version, and accepts later ones.
+func readChain(ctx context.Context, node *client.Client, a hawser.Agent, at hawser.Revision, values map[hawser.Hash]string) (check.Chain, error) {
+	if a.Version != nil {
+		at = max(at, a.Version.Revision)
+	}
+	chain := make(check.Chain, a.Head)
+	for v, err := range node.Agent(a.ID.Name).Versions(ctx, client.MinRevision(at)) {
+		if err != nil {
+			return nil, err
+		}
+		if v.Number == 0 || v.Number > a.Head && v.Revision <= at {
+			return nil, fmt.Errorf("agent %s has %d versions, and one with the number %d", a.ID.Name, a.Head, v.Number)
+		}
+		made := check.Version{Value: values[v.SHA256], Revision: uint64(v.Revision), Epoch: v.Epoch, Txn: v.Txn, Parent: v.Parent}
+		if made.Value == "" {
+			made.Value = unknownContent(v.SHA256)
+		}
+		for uint64(len(chain)) < v.Number {
+			chain = append(chain, check.Version{})
+		}
+		chain[v.Number-1] = made
+	}
+	return chain, nil
 }
 
 // unknownContent returns the placeholder value for a hash that matches no known save.
