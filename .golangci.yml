@@ -66,7 +66,7 @@ linters:
           deny:
             - {pkg: github.com/hashicorp/memberlist, desc: gossip is the only code that knows memberlist}
         pebble-in-engine:
-          files: ["!**/internal/storage/engine/**", "!**/internal/storage/disk/**", "!**/internal/testutil/simdisk/**", "!$test"]
+          files: ["!**/internal/storage/engine/**", "!**/internal/storage/disk/**", "!**/internal/storage/exclusive/**", "!**/internal/testutil/simdisk/**", "!$test"]
           deny:
             - {pkg: github.com/cockroachdb/pebble, desc: internal/storage/engine is the only code that knows pebble}
         cli-in-cmd:

@@ -81,7 +81,7 @@ func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
 	}
 	var sum int64
 	for _, name := range names {
-		if filepath.Ext(name) != ".wal" {
+		if !disk.IsLogSegment(name) {
 			continue
 		}
 		info, err := files.Stat(filepath.Join(dir, name))

@@ -25,7 +25,7 @@ func (v walFS) ListDir(dir string) ([]string, error) {
 	entries, err := v.files.ReadDir(dir)
 	var names []string
 	for _, e := range entries {
-		if !e.IsDir() {
+		if !e.IsDir() && disk.IsLogSegment(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}

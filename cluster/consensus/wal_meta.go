@@ -111,7 +111,7 @@ func prepareWAL(files disk.FS, dir string) error {
 		return err
 	}
 	for _, name := range names {
-		if filepath.Ext(name.Name()) == ".wal" {
+		if disk.IsLogSegment(name.Name()) {
 			return damaged(mk, "the end mark of the log is missing, but the log file %s exists", name.Name())
 		}
 	}

@@ -105,7 +105,7 @@ type outdated struct {
 func (k *Keys) scan(newest []byte, folders []string) (share KeyUsage, files []outdated, err error) {
 	for _, folder := range folders {
 		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
-			if entry.IsDir() || !Covers(path) {
+			if entry.IsDir() || !Covers(path) || !disk.IsEngineFile(entry.Name()) && !disk.IsLogSegment(entry.Name()) {
 				return nil
 			}
 			f, err := disk.Open(k.files, path)

@@ -6,12 +6,14 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // guardedFS fails the engine and blocks the goroutine when a directory sync fails. Pebble would
@@ -24,6 +26,12 @@ type guardedFS struct {
 
 // Unwrap returns the underlying file system.
 func (g *guardedFS) Unwrap() vfs.FS { return g.FS }
+
+// List returns the engine's files in dir, without the files that other programs have added.
+func (g *guardedFS) List(dir string) ([]string, error) {
+	names, err := g.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return !disk.IsEngineFile(name) }), err
+}
 
 // OpenDir opens a directory for syncing.
 func (g *guardedFS) OpenDir(name string) (vfs.File, error) {

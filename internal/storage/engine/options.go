@@ -113,7 +113,7 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
 	p.Experimental.ValueSeparationPolicy = d.separation
-	if o.FS == nil || o.FS == FS(disk.OS) {
+	if files, ok := o.FS.(disk.FS); o.FS == nil || ok && files.IsNative() {
 		p.WithFSDefaults() // detects stalled writes
 	}
 	files := p.FS

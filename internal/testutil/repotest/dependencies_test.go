@@ -146,7 +146,7 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 			continue
 		}
 		for _, imported := range g[p] {
-			if imported == "github.com/cockroachdb/pebble/v2/vfs" && (p == module+"/internal/storage/disk" || p == module+"/internal/testutil/simdisk") {
+			if imported == "github.com/cockroachdb/pebble/v2/vfs" && slices.Contains(ours("internal/storage/disk", "internal/storage/exclusive", "internal/testutil/simdisk"), p) {
 				continue // allowed, because the whole node uses Pebble's file system interface
 			}
 			for library, home := range homes {
