@@ -52,7 +52,7 @@ func attach(ctx context.Context, path string, o options) (folder.Node, error) {
 	}
 	complete, err := checkFormat(path, marker)
 	if err == nil && !complete {
-		err = initialize(path, marker)
+		err = whileClaimed(ctx, path, func() error { return initialize(path, marker) })
 	}
 	if err != nil {
 		return folder.Node{}, err
@@ -76,7 +76,7 @@ func awaitNode(ctx context.Context, path string, idle time.Duration) (folder.Nod
 	)
 	for {
 		if exited == nil {
-			running, err := isRunning(path)
+			running, err := isRunning(ctx, path)
 			if err == nil && !running {
 				if starts++; starts > maxStarts {
 					return folder.Node{}, folder.Invalidf("the node of the folder %s exits at every start; see %s", path, filepath.Join(path, logFile))
@@ -118,8 +118,8 @@ func notReady(path string) error {
 }
 
 // isRunning reports whether a node holds the folder's lock. If none does, it removes the address
-// file.
-func isRunning(path string) (bool, error) {
+// file. It fails if a node runs whose lock this process cannot see.
+func isRunning(ctx context.Context, path string) (bool, error) {
 	lock, err := lockNode(path)
 	if errors.Is(err, disk.ErrLocked) {
 		return true, nil
@@ -127,10 +127,13 @@ func isRunning(path string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err = os.Remove(filepath.Join(path, addressFile)); errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	return false, errors.Join(err, lock.Close())
+	defer func() { _ = lock.Close() }()
+	return false, whileClaimed(ctx, path, func() error {
+		if err := os.Remove(filepath.Join(path, addressFile)); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
 }
 
 func readAddress(path string) (node folder.Node, found bool) {

@@ -26,6 +26,7 @@ import (
 const (
 	markerFile  = folder.MarkerFile
 	lockFile    = "node.lock"
+	ownerFile   = "owner"
 	addressFile = "address"
 	tokenFile   = "token"
 	logFile     = "node.log"
@@ -39,7 +40,15 @@ const format = "format 1\n"
 const minFreeBytes = 64 << 20
 
 // harmless lists the files that a new folder may contain: its backup settings, and files that tools leave.
-var harmless = []string{".DS_Store", ".gitignore", ".gitkeep", "Thumbs.db", "desktop.ini", "lost+found", backupFile}
+var harmless = []string{
+	".DS_Store", ".directory", ".dropbox", ".gitignore", ".gitkeep", ".localized", ".stfolder", ".stignore", "@eaDir", "Icon\r",
+	"Thumbs.db", "desktop.ini", "lost+found", backupFile,
+}
+
+// isHarmless reports whether a new folder may contain name. macOS stores attributes in "._" files.
+func isHarmless(name string) bool {
+	return slices.Contains(harmless, name) || strings.HasPrefix(name, "._")
+}
 
 // openMarker opens the marker file of the folder at path, and restricts the folder to its owner. If
 // the folder is missing or empty, openMarker creates the marker, unless existing is true. A folder
@@ -58,7 +67,7 @@ func openMarker(path string, existing bool) (disk.File, error) {
 	}
 	// The marker file is the first file that is created in a Hawser folder. Check for it only after
 	// listing the directory, because another process may be creating the folder right now.
-	other := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !slices.Contains(harmless, e.Name()) })
+	other := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !isHarmless(e.Name()) })
 	if _, err := os.Lstat(marker); other >= 0 && errors.Is(err, fs.ErrNotExist) {
 		return nil, folder.Invalidf("the folder %s contains other files, such as %q; use a new or empty folder", path, entries[other].Name())
 	}

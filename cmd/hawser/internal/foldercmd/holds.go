@@ -32,6 +32,8 @@ type holds struct {
 	idle       time.Duration
 	// isBusy is called when the idle time has passed. The node keeps running while it returns true.
 	isBusy func() bool
+	// beforeAdmit is called for each new client that has sent the key.
+	beforeAdmit func()
 
 	mu      sync.Mutex // guards the fields below
 	clients int
@@ -42,7 +44,7 @@ type holds struct {
 }
 
 func newHolds(idle time.Duration) *holds {
-	return &holds{key: rand.Text(), reply: rand.Text(), idle: idle, isBusy: func() bool { return false }}
+	return &holds{key: rand.Text(), reply: rand.Text(), idle: idle, isBusy: func() bool { return false }, beforeAdmit: func() {}}
 }
 
 // serve accepts clients until none has been connected for the idle time, or until ctx ends. It then
@@ -93,6 +95,7 @@ func (h *holds) hasKey(conn net.Conn) bool {
 // counted the client. The node therefore never exits as idle while a client that has received the
 // reply is connected.
 func (h *holds) hold(conn net.Conn) {
+	h.beforeAdmit()
 	if !h.add(1) {
 		return
 	}

@@ -6,12 +6,14 @@
 package foldercmd
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"strconv"
 	"syscall"
 
 	"github.com/hawserdb/hawser/internal/folder"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // startDetached starts cmd in a new session, and returns the started command. The descriptors that
@@ -41,4 +43,12 @@ func restrictToOwner(path string) error {
 		return os.Chmod(path, info.Mode()&^0o077)
 	}
 	return nil
+}
+
+// hasExited reports whether the process has certainly exited.
+func hasExited(pid int) bool {
+	if p, found := procfs.FindProcess(pid); found && !p.Runs() { // a container may have no process that reaps zombies
+		return true
+	}
+	return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)
 }

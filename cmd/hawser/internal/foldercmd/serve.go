@@ -60,7 +60,12 @@ func serve(ctx context.Context, path string, idle time.Duration, version string)
 	if s.lock, err = dir.Stat(lockFile); err != nil {
 		return err
 	}
+	if s.guard, err = startGuard(ctx, dir, path, s.log); err != nil {
+		return err
+	}
+	defer s.guard.close()
 	cfg := nodeConfig(s.log, version)
+	cfg.Tuning.FS = s.guard.files
 	if cfg.Backup, err = readBackup(ctx, path); err == nil {
 		err = servercmd.ServeWhile(ctx, cfg, s.run)
 	}
@@ -98,11 +103,12 @@ func nodeConfig(log *slog.Logger, version string) cluster.Config {
 
 // server makes a running node available to the clients of its folder.
 type server struct {
-	path string // used only in messages, because the folder may be moved while the node runs
-	dir  *os.Root
-	lock os.FileInfo
-	idle time.Duration
-	log  *slog.Logger
+	path  string // used only in messages, because the folder may be moved while the node runs
+	dir   *os.Root
+	lock  os.FileInfo
+	guard *guard
+	idle  time.Duration
+	log   *slog.Logger
 }
 
 // run publishes the node's addresses when the node is ready. It returns when the node is idle, the
@@ -127,7 +133,7 @@ func (s *server) run(ctx context.Context, node *cluster.Node) error {
 		return err
 	}
 	h := newHolds(s.idle)
-	h.isBusy = node.FlushBackups
+	h.isBusy, h.beforeAdmit = node.FlushBackups, s.guard.check
 	err = s.publish(folder.Node{
 		PID: os.Getpid(), URL: "http://" + node.HTTPAddr(), Endpoint: node.ClientAddr(), Hold: l.Addr().String(), Key: h.key, Reply: h.reply,
 	})
@@ -135,6 +141,7 @@ func (s *server) run(ctx context.Context, node *cluster.Node) error {
 		return errors.Join(err, l.Close())
 	}
 	h.serve(ctx, l)
+	s.guard.check()
 	if s.exists() {
 		return s.dir.Remove(addressFile)
 	}
