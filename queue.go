@@ -35,6 +35,10 @@ const (
 	// LabelRate sets a rate limit in the form "N/MS". Claims of agents that have this label and the
 	// same [LabelLimit] are at least MS/N milliseconds apart.
 	LabelRate = "hawser.rate"
+	// LabelLimitDefinition identifies the code from which an agent's limit comes, in up to 64 bytes.
+	// A worker that names another definition gets the agent without waiting for that limit, so that
+	// it can replace the limit; see [Admission].
+	LabelLimitDefinition = "hawser.limit-definition"
 	// LabelLease is the id of the lease of a process that works on the agent without a claim. The
 	// agent counts as running while the lease is open, and is due once the lease has ended. Claiming
 	// such an agent from its queue does not make later writes require a fence. The label needs
@@ -69,6 +73,38 @@ func (r DueReason) String() string {
 		return "expired"
 	}
 	return fmt.Sprintf("reason %d", uint8(r))
+}
+
+// NoLimit is the definition of the limit of an agent without [LabelLimit].
+const NoLimit = "none"
+
+// Admission reports whether the claim of a due agent counts under the agent's limit. Values are stored
+// and sent over the network: append only.
+type Admission uint8
+
+const (
+	// Admitted means that the limit has allowed the claim, and counts it.
+	Admitted Admission = iota
+	// LimitOutdated means that no worker has the agent's [LabelLimitDefinition]. The claim counts under
+	// no limit. The caller saves its own limit and releases the agent, which then waits for its turn.
+	LimitOutdated
+	// LimitDiffers means that another worker has the agent's [LabelLimitDefinition]. The claim counts
+	// under no limit. The caller saves its own limit and asks the cluster to admit the claim, so that
+	// the workers do not pass the agent back and forth.
+	LimitDiffers
+)
+
+// String returns "admitted", "outdated" or "differs".
+func (a Admission) String() string {
+	switch a {
+	case Admitted:
+		return "admitted"
+	case LimitOutdated:
+		return "outdated"
+	case LimitDiffers:
+		return "differs"
+	}
+	return fmt.Sprintf("admission %d", uint8(a))
 }
 
 // Queue describes a queue of agents. An agent that only waits for a message is in none of the

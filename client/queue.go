@@ -51,6 +51,9 @@ type Topic struct {
 	Priority int32
 	// Running is the number of this queue's agents that the caller is running.
 	Running int
+	// LimitDefinition is the hawser.LabelLimitDefinition that the caller gives to this queue's agents, or
+	// hawser.NoLimit. If it is set, check DueClaim.Admission. It has no effect below feature level 5.
+	LimitDefinition string
 }
 
 // DueClaim is a claim on an agent that was due. It has a lease of its own.
@@ -65,6 +68,8 @@ type DueClaim struct {
 	HasTestClock bool
 	// Failures counts the postponements and expired claims since the agent's last save.
 	Failures int
+	// Admission reports whether the claim counts under the agent's limit.
+	Admission hawser.Admission
 	// Checkpoint is the result that [Claim.Restore] would return. It is nil if the state is large
 	// or could not be read; call Restore then.
 	Checkpoint *Checkpoint
@@ -115,7 +120,9 @@ func (c *Client) dueRequest(r DueRequest) (*hawserv1.ClaimDueRequest, error) {
 		if t.Max < 0 || t.Running < 0 {
 			return nil, hawser.Errorf(hawser.CodeInvalid, "claim due", r.Prefix, "topic %q has a negative Max or Running", t.Name)
 		}
-		req.Topics = append(req.Topics, &hawserv1.Topic{Name: t.Name, Max: uint32(min(t.Max, r.Max)), Priority: t.Priority, Running: uint32(t.Running)})
+		req.Topics = append(req.Topics, &hawserv1.Topic{
+			Name: t.Name, Max: uint32(min(t.Max, r.Max)), Priority: t.Priority, Running: uint32(t.Running), LimitDefinition: t.LimitDefinition,
+		})
 	}
 	for range r.Max {
 		id := hawser.NewLeaseID()
@@ -170,7 +177,7 @@ func (c *Client) adoptDue(messages []*hawserv1.ClaimDueResponse, sent, ttl time.
 			claims = append(claims, DueClaim{
 				Claim: c.Agent(head.Agent.Name).newClaim(h), Topic: m.GetTopic(), Reason: hawser.DueReason(m.GetReason()),
 				Time: resp.GetTime().AsTime(), Failures: int(m.GetFailures()), Checkpoint: c.checkpointOf(m, head, resp.GetHeader()),
-				HasTestClock: resp.GetHasTestClock(),
+				HasTestClock: resp.GetHasTestClock(), Admission: hawser.Admission(m.GetAdmission()),
 			})
 		}
 	}
@@ -190,6 +197,19 @@ func (c *Client) checkpointOf(m *hawserv1.DueClaim, head hawser.Version, h *haws
 		State: m.GetState(), Version: head, Revision: hawser.Revision(h.GetRevision()),
 		Messages: convert(m.GetMessages(), wire.MessageFromProto), MoreMessages: m.GetMoreMessages(), Effects: convert(m.GetEffects(), wire.EffectFromProto),
 	}
+}
+
+// Admit reports whether the limit in the agent's newest labels allows the claim now. The claim then counts
+// under that limit, and otherwise under none. prefix is the prefix of the agent's queue. Below feature
+// level 5, the error matches hawser.ErrUnimplemented.
+func (c *Claim) Admit(ctx context.Context, prefix string) (bool, error) {
+	if err := c.check(); err != nil {
+		return false, err
+	}
+	a := c.agent
+	req := &hawserv1.AdmitRequest{Namespace: a.id.Namespace, Prefix: prefix, Agent: a.id.Name, Fence: c.grant.GetToken()}
+	resp, err := hawserv1.NewQueuesClient(a.client.change("admit", a.id.String())).Admit(ctx, req)
+	return resp.GetAdmitted(), err
 }
 
 // Postpone makes the agent due after delay, and not earlier, even if a message arrives. The max delay

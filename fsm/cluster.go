@@ -92,11 +92,11 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Level <= tx.State.Level {
 		return tx.Result(), nil
 	}
-	hadIndex := tx.State.Level >= table.Level4
+	isIndexCurrent := tx.State.Level >= table.Level5 // level 4 adds the index, and level 5 the definitions of limits
 	if tx.State.Level = l.Level; l.Level < table.Level2 {
 		return tx.Result(), nil
 	}
-	if !hadIndex {
+	if !isIndexCurrent {
 		if err := (queue.Index{Tx: tx}).StartBackfill(hawser.AgentID{}); err != nil {
 			return table.Result{}, err
 		}

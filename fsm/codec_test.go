@@ -125,6 +125,8 @@ var (
 		},
 		&stream.Expire{Agents: []hawser.AgentID{sampleSave.Agent}},
 		&stream.SetKey{Key: [32]byte{1}},
+		&queue.Claim{Prefix: sampleSave.Agent, Topics: []queue.Topic{{Name: "t", Definition: "new", Others: []string{"old"}}}, Agent: "a"},
+		&queue.Admit{Agent: sampleSave.Agent, Prefix: "p", Fence: 300, Rate: "1/301"},
 		&queue.Postpone{Agent: sampleSave.Agent, Fence: 300, Delay: 301},
 		&queue.Serve{Prefix: sampleSave.Agent, WakeLabel: "due"},
 		&queue.Serve{Prefix: sampleSave.Agent, Owner: "acme"},

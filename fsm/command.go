@@ -121,6 +121,7 @@ var commandTypes = [...]struct {
 	77: {table.Level4, newCommand[history.ReplaceFor]},
 	78: {table.Level4, newCommand[history.EraseFor]},
 	79: {table.Level5, newCommand[history.ResumeRetention]},
+	80: {table.Level5, newCommand[queue.Admit]},
 }
 
 func newCommand[T any, P interface {

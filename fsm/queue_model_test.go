@@ -44,7 +44,9 @@ type queueModel struct {
 	served map[string]string
 	memory map[string]*dueMemory
 	// rates holds the earliest time of the next claim, by prefix and limit key.
-	rates  map[[2]string]int64
+	rates map[[2]string]int64
+	// turns holds the time of the last grant, by prefix, limit key and topic.
+	turns  map[[3]string]int64
 	agents map[string]*dueAgent
 	now    int64
 	// restored is the time of the last restore or of its continuation, or 0.
@@ -69,8 +71,10 @@ type dueAgent struct {
 	time      int64
 }
 
+func (a *dueAgent) lane() [3]string { return [3]string{a.Prefix, a.limit[1], a.Topic} }
+
 func newQueueModel() *queueModel {
-	return &queueModel{served: map[string]string{}, memory: map[string]*dueMemory{}, rates: map[[2]string]int64{}}
+	return &queueModel{served: map[string]string{}, memory: map[string]*dueMemory{}, rates: map[[2]string]int64{}, turns: map[[3]string]int64{}}
 }
 
 func (m *queueModel) memoryOf(name string) *dueMemory {
@@ -258,6 +262,9 @@ func (m *queueModel) checkClaim(c *queue.Claim, now int64, claimed []string) err
 		}
 		a.isRunning, m.rates[a.limit] = true, now+int64(modelLimits[limitName(a.limit[1])].interval)
 		granted[a.Topic]++
+		if a.limit[1] != "" {
+			m.turns[a.lane()] = now
+		}
 	}
 	if left := m.candidates(c, now, granted); len(claimed) < len(c.Leases) && len(left) > 0 {
 		return fmt.Errorf("%v are due, and were not claimed", left)
@@ -275,7 +282,7 @@ func (m *queueModel) candidates(c *queue.Claim, now int64, granted map[string]ui
 		}
 		for name, a := range m.agents {
 			if at := m.allowedAt(a); a.Prefix == c.Prefix.Name && a.Topic == t.Name && !a.isRunning && at <= now && m.isFirstOfLane(name) {
-				found[name] = queue.Candidate{Topic: t, Time: at}
+				found[name] = queue.Candidate{Topic: t, Time: max(at, m.turns[a.lane()])}
 			}
 		}
 	}

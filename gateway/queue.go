@@ -32,14 +32,16 @@ type dueRequest struct {
 		TTL       uint32     `json:"ttl_ms,omitempty" doc:"how long each lease lasts without a renewal: 500 to 3600000; default: 3000"`
 		Wait      uint32     `json:"wait_ms,omitempty" doc:"how long to wait for a due agent, up to 60000"`
 		Instance  string     `json:"instance,omitempty" doc:"name of the process that holds the leases; default: http"`
+		Agent     string     `json:"agent,omitempty" exact:"true" doc:"claim only this agent, even if it is not due, and wait only for its limit; needs feature level 5"`
 	} `body:"json"`
 }
 
 type dueTopic struct {
-	Topic    string `json:"topic" exact:"true"`
-	Max      uint32 `json:"max,omitempty" doc:"max number of agents to claim from this queue; default: no limit"`
-	Priority int32  `json:"priority,omitempty" doc:"queues with a higher priority are served first"`
-	Running  uint32 `json:"running,omitempty" doc:"number of this queue's agents that the caller is running; at equal priority, the queue with the fewest is served first"`
+	Topic           string `json:"topic" exact:"true"`
+	Max             uint32 `json:"max,omitempty" doc:"max number of agents to claim from this queue; default: no limit"`
+	Priority        int32  `json:"priority,omitempty" doc:"queues with a higher priority are served first"`
+	Running         uint32 `json:"running,omitempty" doc:"number of this queue's agents that the caller is running; at equal priority, the queue with the fewest is served first"`
+	LimitDefinition string `json:"limit_definition,omitempty" exact:"true" doc:"the label hawser.limit-definition that the caller gives to this queue's agents, or none if it gives them no limit; default: accept any limit"`
 }
 
 type dueAnswer struct {
@@ -54,6 +56,7 @@ type dueAgent struct {
 	Topic        string             `json:"topic"`
 	Reason       string             `json:"reason" enum:"wake,message,expired"`
 	Failures     uint32             `json:"failures" doc:"number of postponements and expired claims since the agent's last save"`
+	Admission    string             `json:"admission" enum:"admitted,outdated,differs" doc:"unless admitted, the agent has another limit_definition, and the claim counts under no limit. Save your own limit. Then release an outdated agent, or else call /v1/queues/admit"`
 	Granted      bool               `json:"granted" doc:"always true, as in the response to a granted claim"`
 	Fence        jsonview.Fence     `json:"fence" doc:"the value for the Hawser-Fence header"`
 	Head         uint64             `json:"head" doc:"the number of the agent's newest version"`
@@ -97,10 +100,10 @@ func (in *dueRequest) proto() *hawserv1.ClaimDueRequest {
 	req := &hawserv1.ClaimDueRequest{
 		Namespace: in.client.Namespace(), Prefix: d.Prefix, Serve: d.Serve, WakeLabel: d.WakeLabel, Instance: cmp.Or(d.Instance, instance),
 		Ttl:  durationpb.New(cmp.Or(time.Duration(d.TTL)*time.Millisecond, hawser.DefaultTTL)),
-		Wait: durationpb.New(time.Duration(d.Wait) * time.Millisecond),
+		Wait: durationpb.New(time.Duration(d.Wait) * time.Millisecond), Agent: d.Agent,
 	}
 	for _, t := range d.Queues {
-		req.Topics = append(req.Topics, &hawserv1.Topic{Name: t.Topic, Max: t.Max, Priority: t.Priority, Running: t.Running})
+		req.Topics = append(req.Topics, &hawserv1.Topic{Name: t.Topic, Max: t.Max, Priority: t.Priority, Running: t.Running, LimitDefinition: t.LimitDefinition})
 	}
 	for _, l := range d.Leases {
 		req.Leases = append(req.Leases, l[:])
@@ -136,6 +139,7 @@ func viewDue(c *hawserv1.DueClaim, generation hawser.Generation) dueAgent {
 		Agent: head.Agent.Name, Lease: nonceOf(c.GetLease()), Topic: c.GetTopic(), Reason: hawser.DueReason(c.GetReason()).String(), Failures: c.GetFailures(),
 		Granted: true, Fence: jsonview.Fence(c.GetToken()), Head: head.Number, Version: jsonview.OfVersion(head), Seen: seen{generation, c.GetSeen()},
 		State: c.GetState(), Messages: jsonview.All(jsonview.All(c.GetMessages(), wire.MessageFromProto), jsonview.OfMessage), MoreMessages: c.GetMoreMessages(),
+		Admission: hawser.Admission(c.GetAdmission()).String(),
 	}
 }
 
@@ -155,6 +159,29 @@ func (s *Server) postpone(ctx context.Context, in *postponeRequest) (*nothing, e
 		Agent: &hawserv1.Agent{Namespace: in.client.Namespace(), Name: p.Agent}, Fence: uint64(p.Fence), Delay: delay,
 	})
 	return nil, err
+}
+
+type admitRequest struct {
+	space
+	Admit struct {
+		Prefix string         `json:"prefix" required:"true" exact:"true" doc:"the prefix of the agent's queue"`
+		Agent  string         `json:"agent" required:"true" exact:"true"`
+		Fence  jsonview.Fence `json:"fence" required:"true" doc:"the fence of the caller's claim"`
+		Rate   string         `json:"rate,omitempty" doc:"N/MS: leave the claim as it is, and ask for one more start at this rate under the agent's limit key. The start is granted if it is at most a second away"`
+	} `body:"json"`
+}
+
+type admitAnswer struct {
+	Admitted bool  `json:"admitted" doc:"whether the limit in the agent's newest labels allows and counts the claim or the start"`
+	Wait     int64 `json:"wait_ms" doc:"with rate: the time until the start"`
+}
+
+func (s *Server) admitClaim(ctx context.Context, in *admitRequest) (*admitAnswer, error) {
+	a := &in.Admit
+	resp, err := callNode(ctx, s.queues.Admit, &hawserv1.AdmitRequest{
+		Namespace: in.client.Namespace(), Prefix: a.Prefix, Agent: a.Agent, Fence: uint64(a.Fence), Rate: a.Rate,
+	})
+	return &admitAnswer{resp.GetAdmitted(), (resp.GetWait().AsDuration() + time.Millisecond - 1).Milliseconds()}, err
 }
 
 type queuesRequest struct {

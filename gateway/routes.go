@@ -99,6 +99,8 @@ var routes = []route{
 	on("POST", "/v1/queues/claim", "ClaimDue", http.StatusOK, "Claim due agents, or wait until one is due", (*Server).claimDue, hawser.CodeRefused, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/queues/postpone", "Postpone", http.StatusNoContent, "Make a claimed agent due after a delay, and not earlier", (*Server).postpone,
 		hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeOutcomeUnknown),
+	on("POST", "/v1/queues/admit", "Admit", http.StatusOK, "Count a claim, or one more start, under the agent's limit", (*Server).admitClaim,
+		hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/queues", "ListQueues", http.StatusOK, "List the queues of due agents", (*Server).listQueues),
 	on("DELETE", "/v1/queues", "Unserve", http.StatusNoContent, "Remove the registration of a served prefix", (*Server).unserve, hawser.CodeNotFound, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/handover/{name...}", "Handover", http.StatusNoContent, "Hand an agent over to a waiting instance", (*Server).handover,

@@ -196,6 +196,7 @@ var Table = []Row{
 
 	prefixRow[*hawserv1.ClaimDueRequest](hawserv1.Queues_ClaimDue_FullMethodName, auth.Write),
 	agentRow[*hawserv1.PostponeRequest](hawserv1.Queues_Postpone_FullMethodName, auth.Write),
+	prefixRow[*hawserv1.AdmitRequest](hawserv1.Queues_Admit_FullMethodName, auth.Write),
 	listRow[*hawserv1.ListQueuesRequest](hawserv1.Queues_ListQueues_FullMethodName),
 	prefixRow[*hawserv1.UnserveRequest](hawserv1.Queues_Unserve_FullMethodName, auth.Operate),
 	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant", func(q *permissionCheck, r *hawserv1.TransactRequest) {

@@ -49,7 +49,12 @@ func (s *Service) ClaimDue(r *hawserv1.ClaimDueRequest, stream dueStream) error 
 	if err != nil {
 		return err
 	}
-	if err := fsm.CheckLevel(&req.Claim, b.Machine.Info().Level); err != nil {
+	if req.Claim.Agent != "" {
+		if _, err := b.queuedAgent("claim due", req.Claim.Prefix, req.Claim.Agent); err != nil {
+			return err
+		}
+	}
+	if err := fsm.CheckLevel(&queue.Claim{}, b.Machine.Info().Level); err != nil { // the dispatcher omits definitions below level 5
 		return err
 	}
 	ctx := stream.Context()
@@ -85,7 +90,7 @@ func dueRequestOf(r *hawserv1.ClaimDueRequest) (req dispatch.Request, err error)
 		return req, err
 	}
 	req = dispatch.Request{
-		Claim: queue.Claim{Prefix: prefix, Instance: r.GetInstance(), TTL: r.GetTtl().AsDuration()},
+		Claim: queue.Claim{Prefix: prefix, Instance: r.GetInstance(), TTL: r.GetTtl().AsDuration(), Agent: r.GetAgent()},
 		Wait:  min(r.GetWait().AsDuration(), wire.MaxDueWait),
 	}
 	switch n, labelProblem := len(r.GetLeases()), wire.TextProblem(r.GetWakeLabel(), hawser.MaxLabelKey); {
@@ -131,8 +136,11 @@ func topicsOf(prefix hawser.AgentID, list []*hawserv1.Topic) ([]queue.Topic, err
 		if seen[m.GetName()] {
 			return nil, invalid("claim due", prefix, "topic %q is listed twice", m.GetName())
 		}
+		if d := m.GetLimitDefinition(); d != "" && !queue.IsDefinition(d) {
+			return nil, invalid("claim due", prefix, `the limit definition %.80q is "?", is longer than 64 bytes or contains a control character`, d)
+		}
 		seen[m.GetName()] = true
-		topics[i] = queue.Topic{Name: m.GetName(), Max: m.GetMax(), Priority: m.GetPriority(), Running: m.GetRunning()}
+		topics[i] = queue.Topic{Name: m.GetName(), Max: m.GetMax(), Priority: m.GetPriority(), Running: m.GetRunning(), Definition: m.GetLimitDefinition()}
 	}
 	return topics, nil
 }
@@ -208,7 +216,7 @@ func (b *Backend) sendDue(stream dueStream, grants dispatch.Grants, waited time.
 func dueToProto(view *fsm.View, c table.DueClaim, withContent bool) *hawserv1.DueClaim {
 	m := &hawserv1.DueClaim{
 		Lease: c.Lease[:], Topic: c.Topic, Reason: hawserv1.DueReason(c.Reason), Failures: uint32(min(c.Failures, math.MaxUint32)),
-		Token: c.Token, Head: wire.VersionToProto(*c.Head), Seen: c.Seen, MoreMessages: true,
+		Token: c.Token, Head: wire.VersionToProto(*c.Head), Seen: c.Seen, MoreMessages: true, Admission: hawserv1.Admission(c.Admission),
 	}
 	if !withContent {
 		return m

@@ -9,16 +9,21 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/queue"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // maxQueuesBytes limits the queues in a response, which must fit in a message between nodes.
 const maxQueuesBytes = 900 << 10
+
+// maxRateText is the max length of the rate in an Admit call.
+const maxRateText = 64
 
 // Postpone implements hawserv1.QueuesServer.
 func (s *Service) Postpone(ctx context.Context, r *hawserv1.PostponeRequest) (*hawserv1.PostponeResponse, error) {
@@ -36,6 +41,43 @@ func (s *Service) Postpone(ctx context.Context, r *hawserv1.PostponeRequest) (*h
 	return execute(ctx, s, r, "postpone", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.PostponeResponse {
 		return &hawserv1.PostponeResponse{Header: h}
 	})
+}
+
+// Admit implements hawserv1.QueuesServer.
+func (s *Service) Admit(ctx context.Context, r *hawserv1.AdmitRequest) (*hawserv1.AdmitResponse, error) {
+	prefix, err := queuePrefixOf("admit", r.GetNamespace(), r.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	b, err := s.open()
+	if err != nil {
+		return nil, err
+	}
+	agent, err := b.queuedAgent("admit", prefix, r.GetAgent())
+	if err != nil {
+		return nil, err
+	}
+	c := &queue.Admit{Agent: agent, Prefix: prefix.Name, Fence: r.GetFence(), Rate: r.GetRate()}
+	if len(c.Rate) > maxRateText {
+		return nil, invalid("admit", agent, `the rate must have the form "N/MS"`)
+	}
+	return execute(ctx, s, r, "admit", agent.String(), c, func(h *hawserv1.Header, res fsm.Result) *hawserv1.AdmitResponse {
+		return &hawserv1.AdmitResponse{Header: h, Admitted: res.Admitted, Wait: durationpb.New(res.Wait)}
+	})
+}
+
+// queuedAgent validates the agent that a call on the queues of prefix names. Below feature level 5 such a
+// call is unimplemented, so that workers continue without it instead of retrying.
+func (b *Backend) queuedAgent(op string, prefix hawser.AgentID, name string) (hawser.AgentID, error) {
+	agent, err := wire.AgentFromProto(&hawserv1.Agent{Namespace: prefix.Namespace, Name: name})
+	switch {
+	case err != nil:
+	case !queue.IsUnder(agent.Name, prefix.Name):
+		err = invalid(op, agent, "the agent is not under the prefix %q", prefix.Name)
+	case b.Machine.Info().Level < table.Level5:
+		err = hawser.Errorf(hawser.CodeUnimplemented, op, agent.String(), "this needs feature level 5; finish the upgrade of the nodes")
+	}
+	return agent, err
 }
 
 // Unserve implements hawserv1.QueuesServer.

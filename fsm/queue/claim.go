@@ -37,6 +37,9 @@ type Claim struct {
 	// describes them.
 	Instance, Owner string
 	TTL             time.Duration
+	// Agent, if set, names the only agent to claim. The agent need not be due, but its limit must allow
+	// the claim.
+	Agent string
 }
 
 // Topic selects a queue for a [Claim].
@@ -47,6 +50,10 @@ type Topic struct {
 	Priority int32
 	// Running is the number of the queue's agents that the caller already runs.
 	Running uint32
+	// Definition identifies the limit that the caller has for the queue's agents. If it is empty, the
+	// caller accepts any limit. Others lists the definitions of the queue's other workers.
+	Definition string
+	Others     []string
 }
 
 // Fields implements [table.Record].
@@ -64,6 +71,29 @@ func (c *Claim) Fields(f *table.Fields) {
 	f.Leases(&c.Leases)
 	f.String(&c.Instance, &c.Owner)
 	f.Int63((*int64)(&c.TTL))
+	if f.More(c.FieldLevel() != 0) {
+		f.String(&c.Agent)
+		for i := range c.Topics {
+			t := &c.Topics[i]
+			f.String(&t.Definition)
+			for k := range table.Items(f, 1, &t.Others) {
+				f.String(&t.Others[k])
+			}
+		}
+		f.Check(c.FieldLevel() != 0)
+	}
+}
+
+// FieldLevel returns the feature level that the command's fields need.
+func (c *Claim) FieldLevel() uint32 {
+	if c.Agent != "" || slices.ContainsFunc(c.Topics, func(t Topic) bool { return t.Definition != "" }) {
+		return table.Level5
+	}
+	return 0
+}
+
+func (c *Claim) named() hawser.AgentID {
+	return hawser.AgentID{Namespace: c.Prefix.Namespace, Name: c.Agent}
 }
 
 // Candidate is a queue from which a [Claim] may take its next agent. Time is when the queue's first
@@ -81,23 +111,14 @@ func (c Candidate) Compare(other Candidate) int {
 
 // Next returns the earliest time at which an agent of a queue is due, in Unix nanoseconds. If no
 // agent is due by the time until, the result is [math.MaxInt64].
-func (x Index) Next(of ID, until int64) (int64, error) {
-	s, err := x.head(of, until)
+func (x Index) Next(prefix hawser.AgentID, t Topic, until int64) (int64, error) {
+	s, err := x.head(prefix, t, until)
 	return s.time, err
-}
-
-// head returns the agent of a queue with the earliest due time, if that time is at most until.
-func (x Index) head(of ID, until int64) (slot, error) {
-	q, err := x.queue(of)
-	if err != nil {
-		return slot{time: never}, err
-	}
-	return x.first(of.key(familyTimeline), q.front, until)
 }
 
 // Apply implements fsm.Command.
 func (c *Claim) Apply(tx *table.Tx) (table.Result, error) {
-	if !isPrefix(c.Prefix) || len(c.Leases) > MaxClaims || len(c.Topics) > MaxClaims ||
+	if !isPrefix(c.Prefix) || len(c.Leases) > MaxClaims || len(c.Topics) > MaxClaims || c.Agent != "" && !table.ValidAgent(c.named()) ||
 		slices.ContainsFunc(c.Topics, func(t Topic) bool { return !IsTopic(t.Name) }) {
 		return tx.Refuse(table.Invalid("claim due", "invalid prefix or topic, or too many leases or topics"))
 	}
@@ -215,8 +236,12 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 		return err
 	}
 	e, err := s.entry(id)
+	if s.command.Agent != "" {
+		e.reason = cmp.Or(e.reason, hawser.DueWake) // the agent may have had no due time
+	}
 	s.grants = append(s.grants, table.DueClaim{
 		Claimed: res.Claims[0], Lease: lease, Topic: e.topic, Reason: e.reason, Failures: e.failures, Repeated: isRepeated,
+		Admission: e.admission,
 	})
 	for i := range s.sources {
 		from := &s.sources[i]
@@ -228,15 +253,26 @@ func (s *selection) grant(id hawser.AgentID, lease hawser.LeaseID, isRepeated bo
 	return err
 }
 
-// choose returns the next agent to claim, or the zero ID if no agent is due.
+// choose returns the next agent to claim, or the zero ID if no agent is due. It sets s.admission.
 func (s *selection) choose() (hawser.AgentID, error) {
+	if s.command.Agent != "" {
+		o, err := s.Offer(s.command)
+		if s.admission = o.admission; err != nil || o.Time > s.State.Time {
+			return hawser.AgentID{}, err
+		}
+		return s.command.named(), nil
+	}
 	for s.movedBack < MaxClaims {
 		best, err := s.bestSource()
 		if err != nil || best == nil {
 			return hawser.AgentID{}, err
 		}
 		id := hawser.AgentID{Namespace: s.command.Prefix.Namespace, Name: best.name}
-		if isLimited, err := s.moveBackIfLimited(id); err != nil || !isLimited {
+		e, err := s.entry(id)
+		if s.admission = best.admission(e.definition); err != nil || s.admission != hawser.Admitted {
+			return id, err
+		}
+		if isLimited, err := s.moveBackIfLimited(id, e); err != nil || !isLimited {
 			return id, err
 		}
 		for i := range s.sources { // a lane's limit may be shared with other topics
@@ -255,7 +291,7 @@ func (s *selection) bestSource() (best *source, err error) {
 			continue
 		}
 		if from.isStale {
-			first, err := s.head(s.queueOf(from), s.State.Time)
+			first, err := s.head(s.command.Prefix, from.Topic, s.State.Time)
 			if err != nil {
 				return nil, err
 			}
@@ -271,10 +307,9 @@ func (s *selection) bestSource() (best *source, err error) {
 // moveBackIfLimited reports whether a concurrency or rate limit forbids claiming an agent on the
 // timeline, and then moves the agent to a later time. That happens in two cases: the agent is in no
 // [lane] because its limit has maxLanes lanes, or the [hold] on its limit has been extended.
-func (x Index) moveBackIfLimited(id hawser.AgentID) (bool, error) {
-	e, err := x.entry(id)
-	if err != nil || e.bounds == (bounds{}) || e.isLaned && !x.isRestored() {
-		return false, err
+func (x Index) moveBackIfLimited(id hawser.AgentID, e entry) (bool, error) {
+	if e.bounds == (bounds{}) || e.isLaned && !x.isRestored() {
+		return false, nil
 	}
 	l, err := x.limit(id.Namespace, &e)
 	if err != nil || l.allows(e.bounds) <= x.State.Time {

@@ -30,6 +30,16 @@
 // A key has at most 64 lanes, which bounds the work of a refresh. Agents of further topics are on
 // the timeline themselves, and [Claim] moves them back by a second if their key is full.
 //
+// From level 5 on, the head of a lane is listed no earlier than the lane's last grant, so keys take
+// turns. Agents with a rate have a lane of their own, and a rate counts from the key's last start.
+//
+// # Changed limits
+//
+// From level 5 on, a queue also lists its waiting agents by [hawser.LabelLimitDefinition]. A [Claim]
+// names the definitions of its caller and of the other workers. It takes agents with any other
+// definition without waiting for their limits, so that the caller can save its own limit. A claim of an
+// agent without the caller's definition counts under no limit, until [Admit] allows it.
+//
 // # Tenants
 //
 // From level 5 on, an identity that may write only a part of a queue's prefix cannot use the
@@ -51,6 +61,7 @@
 //
 //	a ns 0 name                 entry of an agent
 //	b ns 0 prefix               pending backfill; ns is empty for the whole cluster
+//	d queue def 0 time name     waiting agent, by the definition of its limit
 //	k digests                   claimed agents, rate and lanes of a limit key
 //	l limit topic 0 time name   agent in a lane
 //	m                           counters

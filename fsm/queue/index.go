@@ -16,8 +16,10 @@ import (
 // view.
 type Index struct {
 	*table.Tx
-	// isGranting is set while a [Claim] is applied. Its caller may write the queue's whole prefix.
+	// isGranting is set while a [Claim] or an [Admit] is applied. Its caller may write the queue's whole prefix.
 	isGranting bool
+	// admission applies to the claim that a [Claim] is granting.
+	admission hawser.Admission
 }
 
 // entry is the stored record of an agent in the index. The zero value means no entry.
@@ -28,6 +30,8 @@ type entry struct {
 	// in the queue's list of timers. isLaned is set if the agent is in the waiting list (a [lane])
 	// of a concurrency or rate limit.
 	isTimer, isLaned bool
+	// isInCohort is set if the agent is in a [cohort].
+	isInCohort bool
 	// uncounted is the limit key of a claimed agent whose holder may not use that limit. The field
 	// limit is then empty. It is stored from [table.Level5] on.
 	uncounted string
@@ -37,8 +41,8 @@ type entry struct {
 // placement holds the fields of an agent's index entry that determine which queue lists and
 // counters include the agent.
 type placement struct {
-	prefix, topic, limit string
-	bounds
+	prefix, topic string
+	terms
 	isRunning bool
 	// lease is the lease named in the label [hawser.LabelLease], if the agent is running under that
 	// lease without a claim. Otherwise it is zero.
@@ -52,6 +56,8 @@ type placement struct {
 type attempts struct {
 	// epoch is the number of the agent's latest claim.
 	epoch uint64
+	// admission belongs to the current claim. The entry has a limit only if the claim is admitted.
+	admission hawser.Admission
 	// expired is the time at which the agent's latest claim expired, or 0. isPostponed is set if
 	// the claim's owner postponed the agent. In both cases the agent counts as due until it is
 	// claimed again.
@@ -73,13 +79,16 @@ func (e *entry) Fields(f *table.Fields) {
 	f.Byte((*byte)(&e.reason))
 	f.Int63(&e.time, &e.expired, &e.notBefore)
 	f.Uint(&e.epoch, &e.failures, &e.version)
-	if f.More(!e.lease.IsZero() || e.uncounted != "") {
+	hasLevel5 := func() bool { return e.uncounted != "" || e.definition != "" || e.admission != hawser.Admitted }
+	if f.More(!e.lease.IsZero() || hasLevel5()) {
 		f.Raw(e.lease[:])
-		if f.More(e.uncounted != "") {
-			f.String(&e.uncounted)
-			f.Check(e.uncounted != "")
+		if f.More(hasLevel5()) {
+			f.String(&e.uncounted, &e.definition)
+			f.Byte((*byte)(&e.admission))
+			f.Bool(&e.isInCohort)
+			f.Check(hasLevel5())
 		}
-		f.Check(!e.lease.IsZero() || e.uncounted != "")
+		f.Check(!e.lease.IsZero() || hasLevel5())
 	}
 	f.Check(e.exists())
 }
@@ -150,19 +159,13 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 		return entry{}, 0, err
 	}
 	e.prefix, e.topic, e.isRunning = r.prefix, r.topic, a.Busy
-	e.limit, e.bounds = limitOf(head.Labels)
-	e.limit = x.keyIn(e.prefix, e.limit)
+	e.terms = x.termsOf(a.ID.Name, r.prefix, head.Labels)
 	e.attempts = old.at(a.Live, edit)
 	if a.Busy {
-		owner, err := claim.Claims{Tx: x.Tx}.Owner(a)
-		if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
-			e.epoch, e.expired, e.isPostponed, granted = owner.Number, 0, false, owner.Since
-		}
-		if err == nil {
-			err = x.checkHolder(a, old, &e, granted != 0)
-		}
+		granted, err = x.deriveClaim(a, old, &e)
 		return e, granted, err
 	}
+	e.admission = hawser.Admitted
 	if r.hasLease {
 		if isOpen, err := (claim.Claims{Tx: x.Tx}).IsOpen(r.lease); isOpen || err != nil {
 			e.isRunning, e.lease = true, r.lease
@@ -176,9 +179,25 @@ func (x Index) derive(a *table.Agent, old *entry, edit func(*attempts)) (e entry
 		e.attempts = attempts{epoch: e.epoch} // the work that failed is gone, as after a dropped message, and the agent only sleeps
 	}
 	if e.placement == old.placement {
-		e.isTimer, e.isLaned = old.isTimer, old.isLaned
+		e.isTimer, e.isLaned, e.isInCohort = old.isTimer, old.isLaned, old.isInCohort
 	}
 	return e, 0, nil
+}
+
+// deriveClaim completes the entry e of a claimed agent. It returns the time of the claim if the claim is
+// newer than the entry old, and otherwise 0.
+func (x Index) deriveClaim(a *table.Agent, old, e *entry) (granted int64, err error) {
+	owner, err := claim.Claims{Tx: x.Tx}.Owner(a)
+	if err != nil {
+		return 0, err
+	}
+	if e.reason = old.reason; owner != nil && owner.Number != e.epoch {
+		e.epoch, e.expired, e.isPostponed, e.admission, granted = owner.Number, 0, false, x.admission, owner.Since
+	}
+	if e.admission != hawser.Admitted {
+		e.terms = terms{}
+	}
+	return granted, x.checkHolder(a, old, e, granted != 0)
 }
 
 // at returns a copy of e.attempts, the agent's claim and postponement data, as it applies when the
@@ -278,6 +297,9 @@ func (x Index) remove(id hawser.AgentID, e *entry, isGranted bool) error {
 		q.front.forget(id.Name)
 		q.timerFront.forget(id.Name)
 	}
+	if err := x.leaveCohort(of, q, e, s); err != nil {
+		return err
+	}
 	x.putQueue(of, q)
 	if e.isLaned || e.isRunning && e.limit != "" {
 		return x.editLimit(id.Namespace, e, func(l *limit) error { return x.leave(l, e, s) })
@@ -309,6 +331,7 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 	default:
 		q.ready++
 	}
+	x.joinCohort(of, q, e, s)
 	if e.limit == "" || !e.isRunning && e.bounds == (bounds{}) {
 		x.finishAdd(of, q, e, s)
 		return nil
@@ -336,6 +359,11 @@ func (x Index) finishAdd(of ID, q *queueRecord, e *entry, s slot) {
 func (x Index) list(of ID, q *queueRecord, s slot) {
 	q.front.lowerTo(s)
 	x.PutListed(s.in(of.key(familyTimeline)), marker())
+	x.schedule(of)
+}
+
+// schedule makes the leader check the calls that wait for a queue.
+func (x Index) schedule(of ID) {
 	if scope := (hawser.AgentID{Namespace: of.Namespace, Name: of.Prefix}); !slices.Contains(x.Scheduled, scope) {
 		x.Scheduled = append(x.Scheduled, scope)
 	}
@@ -343,13 +371,14 @@ func (x Index) list(of ID, q *queueRecord, s slot) {
 
 // timer is the value stored for an agent whose due time was in the future when it was indexed.
 // limit is the agent's limit key, or empty if the agent has no concurrency or rate limit.
+// [ratedLane] follows the key if it follows the name of the agent's lane.
 type timer struct{ limit string }
 
 func (e *entry) timer() *timer {
 	if e.bounds == (bounds{}) {
 		return &timer{}
 	}
-	return &timer{e.limit}
+	return &timer{e.limit + e.laneName()[len(e.topic):]}
 }
 
 // Fields implements [table.Record].

@@ -147,12 +147,16 @@ func limitOf(labels map[string]string) (key string, b bounds) {
 	if key = labels[hawser.LabelLimit]; !isKeyText(key) {
 		return "", b
 	}
-	b.concurrency = parseCount(labels[hawser.LabelConcurrency])
-	count, period, _ := strings.Cut(labels[hawser.LabelRate], "/")
+	return key, bounds{parseCount(labels[hawser.LabelConcurrency]), parseRate(labels[hawser.LabelRate])}
+}
+
+// parseRate returns the interval of a [hawser.LabelRate] in nanoseconds, or 0 for a malformed rate.
+func parseRate(text string) int64 {
+	count, period, _ := strings.Cut(text, "/")
 	if n, ms := int64(parseCount(count)), int64(parseCount(period)); n > 0 && ms <= MaxDelay.Milliseconds() {
-		b.interval = (ms*int64(time.Millisecond) + n - 1) / n
+		return (ms*int64(time.Millisecond) + n - 1) / n
 	}
-	return key, b
+	return 0
 }
 
 // parseCount returns 0 for a malformed number.

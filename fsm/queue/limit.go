@@ -6,6 +6,7 @@ package queue
 import (
 	"crypto/sha256"
 	"slices"
+	"strings"
 
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -20,6 +21,11 @@ const (
 	sweepSize = 2
 )
 
+// ratedLane follows the topic in the name of a lane whose agents have a rate, from [table.Level5] on.
+// Agents that need only a slot thus do not wait behind agents that wait for the rate. No topic contains
+// this character.
+const ratedLane = "\x01"
+
 // limit is the stored state of one concurrency or rate limit. All agents of a prefix with the same
 // [hawser.LabelLimit], the limit key, share it.
 type limit struct {
@@ -30,15 +36,19 @@ type limit struct {
 	hold hold
 	// running counts the claimed agents that have this limit key.
 	running uint64
-	// next is the earliest time at which the rate limit allows another claim.
-	next  int64
-	lanes []lane
+	// next is the time by which the intervals of all starts have ended, each at the rate of its time.
+	next int64
+	// started is the time of the last start under a rate. It is stored from [table.Level5] on, and then
+	// determines the next start, so that a changed rate applies at once.
+	started int64
+	lanes   []lane
 }
 
 // lane is the waiting list of one topic under one concurrency or rate limit. It describes the
 // unclaimed agents of that topic that have the limit.
 type lane struct {
-	topic string
+	// name is the topic, which [ratedLane] may follow.
+	name string
 	// ready counts the agents in this waiting list that were already due when they were added to
 	// the index of due agents.
 	ready uint64
@@ -50,6 +60,19 @@ type lane struct {
 	// of its queue, where claims can find it. It is the constant never if the agent is not entered
 	// there.
 	listed int64
+	// turn is about the time of the last grant from this lane, from [table.Level5] on. The lane is not
+	// listed earlier, so that lanes take turns.
+	turn int64
+}
+
+func (n *lane) topic() string { return strings.TrimSuffix(n.name, ratedLane) }
+
+// laneName returns the name of the lane in which an unclaimed agent waits.
+func (p *placement) laneName() string {
+	if p.definition != "" && p.interval != 0 {
+		return p.topic + ratedLane
+	}
+	return p.topic
 }
 
 // Fields implements [table.Record].
@@ -59,21 +82,31 @@ func (l *limit) Fields(f *table.Fields) {
 	f.Int63(&l.next)
 	for i := range table.Items(f, 7, &l.lanes) {
 		n := &l.lanes[i]
-		f.String(&n.topic, &n.head.name)
+		f.String(&n.name, &n.head.name)
 		f.Uint(&n.ready)
 		f.Int63(&n.head.time, &n.listed)
 		n.Fields(f)
+	}
+	hasLevel5 := func() bool {
+		return l.started != 0 || slices.ContainsFunc(l.lanes, func(n lane) bool { return n.turn != 0 })
+	}
+	if f.More(hasLevel5()) {
+		f.Int63(&l.started)
+		for i := range l.lanes {
+			f.Int63(&l.lanes[i].turn)
+		}
+		f.Check(hasLevel5())
 	}
 }
 
 func (l *limit) isUnused() bool { return l.running == 0 && len(l.lanes) == 0 }
 
-func (l *limit) laneOf(topic string) int {
-	return slices.IndexFunc(l.lanes, func(n lane) bool { return n.topic == topic })
+func (l *limit) laneOf(name string) int {
+	return slices.IndexFunc(l.lanes, func(n lane) bool { return n.name == name })
 }
 
-func (l *limit) laneKey(topic string) []byte {
-	return keyOf(familyLane, l.namespace, l.prefix, l.key, topic)
+func (l *limit) laneKey(name string) []byte {
+	return keyOf(familyLane, l.namespace, l.prefix, l.key, name)
 }
 
 // allows returns the earliest time at which an agent with the concurrency and rate in b may be
@@ -83,10 +116,22 @@ func (l *limit) allows(b bounds) int64 {
 	switch {
 	case b.concurrency != 0 && l.running >= b.concurrency:
 		return never
+	case b.interval != 0 && l.started != 0:
+		return max(l.started+b.interval, l.hold.end(b))
 	case b.interval != 0:
 		return max(l.next, l.hold.end(b))
 	}
 	return l.hold.end(b)
+}
+
+// start records a start at the given time, if b has a rate.
+func (x Index) start(l *limit, at int64, b bounds) {
+	if b.interval == 0 {
+		return
+	}
+	if l.next = max(l.next, at+b.interval); x.State.Level >= table.Level5 {
+		l.started = max(l.started, at)
+	}
 }
 
 // limitKey returns the storage key of a limit's record. A rate outlasts the agents that used it, so
@@ -149,14 +194,14 @@ func (x Index) editLimit(namespace string, e *entry, edit func(*limit) error) er
 // relist updates the time at which the first agent of waiting list n is due in its queue. The new
 // time is when the concurrency or rate limit l allows the agent to be claimed.
 func (x Index) relist(l *limit, n *lane) error {
-	at := max(n.head.time, l.allows(n.bounds))
+	at := max(n.head.time, n.turn, l.allows(n.bounds))
 	if at == n.listed {
 		return nil
 	}
 	if x.unlist(l, n); at == never {
 		return nil
 	}
-	of := ID{l.namespace, l.prefix, n.topic}
+	of := ID{l.namespace, l.prefix, n.topic()}
 	q, err := x.queue(of)
 	if err != nil {
 		return err
@@ -171,7 +216,7 @@ func (x Index) relist(l *limit, n *lane) error {
 // so that the agent cannot be claimed.
 func (x Index) unlist(l *limit, n *lane) {
 	if n.listed != never {
-		x.Drop(slot{n.listed, n.head.name}.in(ID{l.namespace, l.prefix, n.topic}.key(familyTimeline)))
+		x.Drop(slot{n.listed, n.head.name}.in(ID{l.namespace, l.prefix, n.topic()}.key(familyTimeline)))
 		n.listed = never
 	}
 }
@@ -181,23 +226,23 @@ func (x Index) unlist(l *limit, n *lane) {
 // join then sets e.isLaned.
 func (x Index) join(l *limit, e *entry, s slot, granted int64) {
 	if e.isRunning {
-		if l.running++; granted != 0 && e.interval != 0 {
-			l.next = max(l.next, granted+e.interval)
+		if l.running++; granted != 0 {
+			x.start(l, granted, e.bounds)
 		}
 		return
 	}
-	i := l.laneOf(e.topic)
+	i := l.laneOf(e.laneName())
 	if i < 0 {
 		if len(l.lanes) == maxLanes {
 			return
 		}
-		i, l.lanes = len(l.lanes), append(l.lanes, lane{topic: e.topic, head: slot{time: never}, listed: never})
+		i, l.lanes = len(l.lanes), append(l.lanes, lane{name: e.laneName(), head: slot{time: never}, listed: never})
 	}
 	n := &l.lanes[i]
 	if e.isLaned = true; !e.isTimer {
 		n.ready++
 	}
-	x.PutListed(s.in(l.laneKey(e.topic)), table.Encode(nil, &e.bounds))
+	x.PutListed(s.in(l.laneKey(e.laneName())), table.Encode(nil, &e.bounds))
 	if s.isBefore(n.head) {
 		x.unlist(l, n)
 		n.head, n.bounds = s, e.bounds
@@ -211,13 +256,17 @@ func (x Index) leave(l *limit, e *entry, s slot) error {
 		l.running--
 		return nil
 	}
-	list, i := l.laneKey(e.topic), l.laneOf(e.topic)
+	list, i := l.laneKey(e.laneName()), l.laneOf(e.laneName())
 	if i < 0 {
 		return damaged(list)
 	}
 	n := &l.lanes[i]
 	if x.Drop(s.in(list)); !e.isTimer {
 		n.ready--
+	}
+	if x.isGranting && x.State.Level >= table.Level5 {
+		// The grants of one command have the same time. Each adds a nanosecond, so that they take turns too.
+		n.turn = min(max(n.turn+1, x.State.Time-MaxClaims), x.State.Time)
 	}
 	if n.head != s {
 		return nil

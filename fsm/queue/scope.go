@@ -68,7 +68,7 @@ func (x Index) KeepsLimit(id hawser.AgentID, labels map[string]string) (bool, er
 		return false, table.DamagedOr(err, "record", id, a.Live)
 	}
 	isChanged := func(name string) bool { return labels[name] != head.Labels[name] }
-	if slices.ContainsFunc([]string{hawser.LabelLimit, hawser.LabelConcurrency, hawser.LabelRate}, isChanged) {
+	if slices.ContainsFunc([]string{hawser.LabelLimit, hawser.LabelConcurrency, hawser.LabelRate, hawser.LabelLimitDefinition}, isChanged) {
 		return false, nil
 	}
 	was, _, err := x.rulesOf(id, head)
@@ -103,7 +103,7 @@ func (x Index) checkHolder(a *table.Agent, old, e *entry, isNewClaim bool) error
 			return err
 		}
 	}
-	e.uncounted, e.limit, e.bounds = e.limit, "", bounds{}
+	e.uncounted, e.terms = e.limit, terms{}
 	return nil
 }
 

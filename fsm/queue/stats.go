@@ -106,31 +106,33 @@ func (x Index) describe(of ID, q *queueRecord, now int64) (hawser.Queue, error) 
 	if err != nil || q.ready+woken == 0 {
 		return out, err
 	}
+	oldest := int64(never)
 	if q.laned > 0 {
-		if out.Limited, err = x.countLimited(of, byLimit, now); err != nil {
+		if out.Limited, oldest, err = x.countLimited(of, byLimit, now); err != nil {
 			return out, err
 		}
 	}
 	out.Sleeping, out.Due = q.timers-woken, q.ready+woken-out.Limited
 	first, err := x.first(of.key(familyTimeline), q.front, now)
 	if first.time != never && out.Due > 0 {
-		out.OldestWait = time.Duration(now - first.time)
+		out.OldestWait = time.Duration(now - min(first.time, oldest))
 	}
 	return out, err
 }
 
 // countLimited counts the agents of a queue that are due but held back by a concurrency or rate
 // limit. woken gives, for each limit key, the number of agents whose wake time has passed since
-// they were indexed.
-func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited uint64, err error) {
+// they were indexed. oldest is the earliest time from which a limit allows the head of a lane.
+func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited uint64, oldest int64, err error) {
 	h, err := x.holdOf(of.Namespace, of.Prefix)
 	if err != nil {
-		return 0, err
+		return 0, never, err
 	}
-	list, left := limitsOf(of.Namespace, of.Prefix), maxCounted
+	list, left, oldest := limitsOf(of.Namespace, of.Prefix), maxCounted, int64(never)
 	byDigest := make(map[string]uint64, len(woken))
-	for key, count := range woken {
-		byDigest[digest(key)] = count
+	for text, count := range woken {
+		key := strings.TrimSuffix(text, ratedLane)
+		byDigest[digest(key)+of.Topic+text[len(key):]] = count
 	}
 	err = x.Scan(list, table.KeyAfter(list), func(key, value []byte) (bool, error) {
 		l, err := table.Parse[limit](value)
@@ -138,13 +140,19 @@ func (x Index) countLimited(of ID, woken map[string]uint64, now int64) (limited 
 			return false, damaged(key)
 		}
 		l.hold = h
-		if i := l.laneOf(of.Topic); i >= 0 && l.allows(l.lanes[i].bounds) > now {
-			limited += l.lanes[i].ready + byDigest[string(key[len(list):])]
+		for _, n := range l.lanes {
+			switch at := l.allows(n.bounds); {
+			case n.topic() != of.Topic:
+			case at > now:
+				limited += n.ready + byDigest[string(key[len(list):])+n.name]
+			default:
+				oldest = min(oldest, max(at, n.head.time))
+			}
 		}
 		left--
 		return left > 0, nil
 	})
-	return limited, err
+	return limited, oldest, err
 }
 
 // Backlog describes a queue that has a due agent.

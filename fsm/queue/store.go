@@ -16,6 +16,7 @@ import (
 const (
 	familyEntry    = 'a'
 	familyBackfill = 'b'
+	familyCohort   = 'd'
 	familyLimit    = 'k'
 	familyLane     = 'l'
 	familyCounters = 'm'
@@ -130,6 +131,8 @@ type queueRecord struct {
 	// agents ordered by due time, and the agents that were indexed with a future due time. Scans
 	// begin at these bounds, so that they skip the engine's tombstones of earlier keys.
 	front, timerFront slot
+	// cohorts is stored from [table.Level5] on.
+	cohorts []cohort
 }
 
 // Fields implements [table.Record].
@@ -138,6 +141,15 @@ func (q *queueRecord) Fields(f *table.Fields) {
 	f.Uint(&q.ready, &q.timers, &q.laned, &q.running)
 	f.Int63(&q.front.time, &q.timerFront.time)
 	f.String(&q.front.name, &q.timerFront.name)
+	if f.More(len(q.cohorts) > 0) {
+		for i := range table.Items(f, 3, &q.cohorts) {
+			c := &q.cohorts[i]
+			f.String(&c.definition)
+			f.Uint(&c.size)
+			f.Int63(&c.front)
+		}
+		f.Check(len(q.cohorts) > 0)
+	}
 }
 
 func (x Index) queue(id ID) (*queueRecord, error) {

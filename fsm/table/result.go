@@ -41,6 +41,10 @@ type Result struct {
 	Claims []Claimed
 	// Due lists the claims that a queue.Claim command granted.
 	Due []DueClaim
+	// Admitted is set if the limit allows a queue.Admit. Wait is the time until the rate allows the
+	// start that the command has asked for.
+	Admitted bool
+	Wait     time.Duration
 	// Scheduled lists the prefixes, with their namespaces, of the queues in which the command made
 	// an agent due, now or at a later time.
 	Scheduled []hawser.AgentID
@@ -143,6 +147,8 @@ type DueClaim struct {
 	Failures uint64
 	// Repeated is set if the claim was already granted to an earlier attempt of the same request.
 	Repeated bool
+	// Admission reports whether the claim counts under the agent's limit.
+	Admission hawser.Admission
 }
 
 // RefuseOr returns err, which stops the replica, if it is not nil. Otherwise it rejects the command

@@ -80,6 +80,59 @@ func (DueReason) EnumDescriptor() ([]byte, []int) {
 	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{0}
 }
 
+// Admission reports whether a claim counts under its agent's limit.
+type Admission int32
+
+const (
+	// The limit has allowed the claim, and counts it.
+	Admission_ADMISSION_UNSPECIFIED Admission = 0
+	// No worker has the definition of the agent's limit. Save your own limit, and release the agent.
+	Admission_ADMISSION_OUTDATED Admission = 1
+	// Another worker has the definition of the agent's limit. Save your own limit, and call Admit.
+	Admission_ADMISSION_DIFFERS Admission = 2
+)
+
+// Enum value maps for Admission.
+var (
+	Admission_name = map[int32]string{
+		0: "ADMISSION_UNSPECIFIED",
+		1: "ADMISSION_OUTDATED",
+		2: "ADMISSION_DIFFERS",
+	}
+	Admission_value = map[string]int32{
+		"ADMISSION_UNSPECIFIED": 0,
+		"ADMISSION_OUTDATED":    1,
+		"ADMISSION_DIFFERS":     2,
+	}
+)
+
+func (x Admission) Enum() *Admission {
+	p := new(Admission)
+	*p = x
+	return p
+}
+
+func (x Admission) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Admission) Descriptor() protoreflect.EnumDescriptor {
+	return file_hawser_v1_queue_proto_enumTypes[1].Descriptor()
+}
+
+func (Admission) Type() protoreflect.EnumType {
+	return &file_hawser_v1_queue_proto_enumTypes[1]
+}
+
+func (x Admission) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Admission.Descriptor instead.
+func (Admission) EnumDescriptor() ([]byte, []int) {
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{1}
+}
+
 type ClaimDueRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -99,8 +152,12 @@ type ClaimDueRequest struct {
 	Leases [][]byte             `protobuf:"bytes,6,rep,name=leases,proto3" json:"leases,omitempty"`
 	Ttl    *durationpb.Duration `protobuf:"bytes,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// The max time to wait for a due agent, up to one minute.
-	Wait          *durationpb.Duration `protobuf:"bytes,8,opt,name=wait,proto3" json:"wait,omitempty"`
-	Instance      string               `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
+	Wait     *durationpb.Duration `protobuf:"bytes,8,opt,name=wait,proto3" json:"wait,omitempty"`
+	Instance string               `protobuf:"bytes,9,opt,name=instance,proto3" json:"instance,omitempty"`
+	// If set, the call claims only this agent, even if it is not due, and waits only for the agent's
+	// limit. It claims nothing if the agent has an owner, is finished or has none of the topics. Such a
+	// call is unimplemented below feature level 5.
+	Agent         string `protobuf:"bytes,10,opt,name=agent,proto3" json:"agent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -198,6 +255,13 @@ func (x *ClaimDueRequest) GetInstance() string {
 	return ""
 }
 
+func (x *ClaimDueRequest) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
 // Topic selects one queue of a prefix. The leader prefers the highest priority, then the fewest
 // running agents, and then the agent that has been due longest.
 type Topic struct {
@@ -207,9 +271,12 @@ type Topic struct {
 	Max      uint32 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
 	Priority int32  `protobuf:"zigzag32,3,opt,name=priority,proto3" json:"priority,omitempty"`
 	// The number of agents of this queue that the caller is running.
-	Running       uint32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Running uint32 `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
+	// The label hawser.limit-definition that the caller gives to this queue's agents, or "none" if it
+	// gives them no limit; see Admission. If it is empty, or below feature level 5, all claims are admitted.
+	LimitDefinition string `protobuf:"bytes,5,opt,name=limit_definition,json=limitDefinition,proto3" json:"limit_definition,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Topic) Reset() {
@@ -268,6 +335,13 @@ func (x *Topic) GetRunning() uint32 {
 		return x.Running
 	}
 	return 0
+}
+
+func (x *Topic) GetLimitDefinition() string {
+	if x != nil {
+		return x.LimitDefinition
+	}
+	return ""
 }
 
 type ClaimDueResponse struct {
@@ -373,6 +447,7 @@ type DueClaim struct {
 	Effects       []*Effect  `protobuf:"bytes,10,rep,name=effects,proto3" json:"effects,omitempty"`
 	Messages      []*Message `protobuf:"bytes,11,rep,name=messages,proto3" json:"messages,omitempty"`
 	MoreMessages  bool       `protobuf:"varint,12,opt,name=more_messages,json=moreMessages,proto3" json:"more_messages,omitempty"`
+	Admission     Admission  `protobuf:"varint,13,opt,name=admission,proto3,enum=hawser.v1.Admission" json:"admission,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -491,6 +566,154 @@ func (x *DueClaim) GetMoreMessages() bool {
 	return false
 }
 
+func (x *DueClaim) GetAdmission() Admission {
+	if x != nil {
+		return x.Admission
+	}
+	return Admission_ADMISSION_UNSPECIFIED
+}
+
+type AdmitRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The prefix of the agent's queue.
+	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Agent  string `protobuf:"bytes,3,opt,name=agent,proto3" json:"agent,omitempty"`
+	// The fencing token of the caller's claim.
+	Fence uint64 `protobuf:"varint,4,opt,name=fence,proto3" json:"fence,omitempty"`
+	// If set, the call leaves the claim as it is, and asks for one more start under the agent's limit
+	// key at this rate, "N/MS". The start is granted if it is at most a second away.
+	Rate          string `protobuf:"bytes,5,opt,name=rate,proto3" json:"rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitRequest) Reset() {
+	*x = AdmitRequest{}
+	mi := &file_hawser_v1_queue_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitRequest) ProtoMessage() {}
+
+func (x *AdmitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_queue_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitRequest.ProtoReflect.Descriptor instead.
+func (*AdmitRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AdmitRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AdmitRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *AdmitRequest) GetAgent() string {
+	if x != nil {
+		return x.Agent
+	}
+	return ""
+}
+
+func (x *AdmitRequest) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *AdmitRequest) GetRate() string {
+	if x != nil {
+		return x.Rate
+	}
+	return ""
+}
+
+type AdmitResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Header   *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Admitted bool                   `protobuf:"varint,2,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	// The time until the requested rate allows the start.
+	Wait          *durationpb.Duration `protobuf:"bytes,3,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdmitResponse) Reset() {
+	*x = AdmitResponse{}
+	mi := &file_hawser_v1_queue_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdmitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdmitResponse) ProtoMessage() {}
+
+func (x *AdmitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_queue_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdmitResponse.ProtoReflect.Descriptor instead.
+func (*AdmitResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *AdmitResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AdmitResponse) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
+	}
+	return false
+}
+
+func (x *AdmitResponse) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
 type PostponeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
@@ -504,7 +727,7 @@ type PostponeRequest struct {
 
 func (x *PostponeRequest) Reset() {
 	*x = PostponeRequest{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[4]
+	mi := &file_hawser_v1_queue_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +739,7 @@ func (x *PostponeRequest) String() string {
 func (*PostponeRequest) ProtoMessage() {}
 
 func (x *PostponeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[4]
+	mi := &file_hawser_v1_queue_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +752,7 @@ func (x *PostponeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PostponeRequest.ProtoReflect.Descriptor instead.
 func (*PostponeRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PostponeRequest) GetAgent() *Agent {
@@ -562,7 +785,7 @@ type PostponeResponse struct {
 
 func (x *PostponeResponse) Reset() {
 	*x = PostponeResponse{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[5]
+	mi := &file_hawser_v1_queue_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +797,7 @@ func (x *PostponeResponse) String() string {
 func (*PostponeResponse) ProtoMessage() {}
 
 func (x *PostponeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[5]
+	mi := &file_hawser_v1_queue_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +810,7 @@ func (x *PostponeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PostponeResponse.ProtoReflect.Descriptor instead.
 func (*PostponeResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PostponeResponse) GetHeader() *Header {
@@ -608,7 +831,7 @@ type ListQueuesRequest struct {
 
 func (x *ListQueuesRequest) Reset() {
 	*x = ListQueuesRequest{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[6]
+	mi := &file_hawser_v1_queue_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +843,7 @@ func (x *ListQueuesRequest) String() string {
 func (*ListQueuesRequest) ProtoMessage() {}
 
 func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[6]
+	mi := &file_hawser_v1_queue_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +856,7 @@ func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
 func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListQueuesRequest) GetNamespace() string {
@@ -660,7 +883,7 @@ type ListQueuesResponse struct {
 
 func (x *ListQueuesResponse) Reset() {
 	*x = ListQueuesResponse{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[7]
+	mi := &file_hawser_v1_queue_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +895,7 @@ func (x *ListQueuesResponse) String() string {
 func (*ListQueuesResponse) ProtoMessage() {}
 
 func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[7]
+	mi := &file_hawser_v1_queue_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +908,7 @@ func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
 func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListQueuesResponse) GetHeader() *Header {
@@ -729,7 +952,7 @@ type Queue struct {
 
 func (x *Queue) Reset() {
 	*x = Queue{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[8]
+	mi := &file_hawser_v1_queue_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -741,7 +964,7 @@ func (x *Queue) String() string {
 func (*Queue) ProtoMessage() {}
 
 func (x *Queue) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[8]
+	mi := &file_hawser_v1_queue_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -754,7 +977,7 @@ func (x *Queue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Queue.ProtoReflect.Descriptor instead.
 func (*Queue) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Queue) GetNamespace() string {
@@ -837,7 +1060,7 @@ type UnserveRequest struct {
 
 func (x *UnserveRequest) Reset() {
 	*x = UnserveRequest{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[9]
+	mi := &file_hawser_v1_queue_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +1072,7 @@ func (x *UnserveRequest) String() string {
 func (*UnserveRequest) ProtoMessage() {}
 
 func (x *UnserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[9]
+	mi := &file_hawser_v1_queue_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +1085,7 @@ func (x *UnserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnserveRequest.ProtoReflect.Descriptor instead.
 func (*UnserveRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UnserveRequest) GetNamespace() string {
@@ -888,7 +1111,7 @@ type UnserveResponse struct {
 
 func (x *UnserveResponse) Reset() {
 	*x = UnserveResponse{}
-	mi := &file_hawser_v1_queue_proto_msgTypes[10]
+	mi := &file_hawser_v1_queue_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1123,7 @@ func (x *UnserveResponse) String() string {
 func (*UnserveResponse) ProtoMessage() {}
 
 func (x *UnserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_queue_proto_msgTypes[10]
+	mi := &file_hawser_v1_queue_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1136,7 @@ func (x *UnserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnserveResponse.ProtoReflect.Descriptor instead.
 func (*UnserveResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_queue_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnserveResponse) GetHeader() *Header {
@@ -927,7 +1150,7 @@ var File_hawser_v1_queue_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/queue.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xb6\x02\n" +
+	"\x15hawser/v1/queue.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\xcc\x02\n" +
 	"\x0fClaimDueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -938,18 +1161,21 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x06leases\x18\x06 \x03(\fR\x06leases\x12+\n" +
 	"\x03ttl\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12-\n" +
 	"\x04wait\x18\b \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x1a\n" +
-	"\binstance\x18\t \x01(\tR\binstance\"c\n" +
+	"\binstance\x18\t \x01(\tR\binstance\x12\x14\n" +
+	"\x05agent\x18\n" +
+	" \x01(\tR\x05agent\"\x8e\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03max\x18\x02 \x01(\rR\x03max\x12\x1a\n" +
 	"\bpriority\x18\x03 \x01(\x11R\bpriority\x12\x18\n" +
-	"\arunning\x18\x04 \x01(\rR\arunning\"\xf3\x01\n" +
+	"\arunning\x18\x04 \x01(\rR\arunning\x12)\n" +
+	"\x10limit_definition\x18\x05 \x01(\tR\x0flimitDefinition\"\xf3\x01\n" +
 	"\x10ClaimDueResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12+\n" +
 	"\x06claims\x18\x02 \x03(\v2\x13.hawser.v1.DueClaimR\x06claims\x121\n" +
 	"\x06waited\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12$\n" +
-	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xa1\x03\n" +
+	"\x0ehas_test_clock\x18\x05 \x01(\bR\fhasTestClock\"\xd5\x03\n" +
 	"\bDueClaim\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\fR\x05lease\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12,\n" +
@@ -963,8 +1189,19 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\aeffects\x18\n" +
 	" \x03(\v2\x11.hawser.v1.EffectR\aeffects\x12.\n" +
 	"\bmessages\x18\v \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12#\n" +
-	"\rmore_messages\x18\f \x01(\bR\fmoreMessagesB\b\n" +
-	"\x06_state\"\x80\x01\n" +
+	"\rmore_messages\x18\f \x01(\bR\fmoreMessages\x122\n" +
+	"\tadmission\x18\r \x01(\x0e2\x14.hawser.v1.AdmissionR\tadmissionB\b\n" +
+	"\x06_state\"\x84\x01\n" +
+	"\fAdmitRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05agent\x18\x03 \x01(\tR\x05agent\x12\x14\n" +
+	"\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n" +
+	"\x04rate\x18\x05 \x01(\tR\x04rate\"\x85\x01\n" +
+	"\rAdmitResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x1a\n" +
+	"\badmitted\x18\x02 \x01(\bR\badmitted\x12-\n" +
+	"\x04wait\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\x80\x01\n" +
 	"\x0fPostponeRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12/\n" +
@@ -999,10 +1236,15 @@ const file_hawser_v1_queue_proto_rawDesc = "" +
 	"\x16DUE_REASON_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fDUE_REASON_WAKE\x10\x01\x12\x16\n" +
 	"\x12DUE_REASON_MESSAGE\x10\x02\x12\x16\n" +
-	"\x12DUE_REASON_EXPIRED\x10\x032\xa1\x02\n" +
+	"\x12DUE_REASON_EXPIRED\x10\x03*U\n" +
+	"\tAdmission\x12\x19\n" +
+	"\x15ADMISSION_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ADMISSION_OUTDATED\x10\x01\x12\x15\n" +
+	"\x11ADMISSION_DIFFERS\x10\x022\xdd\x02\n" +
 	"\x06Queues\x12E\n" +
 	"\bClaimDue\x12\x1a.hawser.v1.ClaimDueRequest\x1a\x1b.hawser.v1.ClaimDueResponse0\x01\x12C\n" +
-	"\bPostpone\x12\x1a.hawser.v1.PostponeRequest\x1a\x1b.hawser.v1.PostponeResponse\x12I\n" +
+	"\bPostpone\x12\x1a.hawser.v1.PostponeRequest\x1a\x1b.hawser.v1.PostponeResponse\x12:\n" +
+	"\x05Admit\x12\x17.hawser.v1.AdmitRequest\x1a\x18.hawser.v1.AdmitResponse\x12I\n" +
 	"\n" +
 	"ListQueues\x12\x1c.hawser.v1.ListQueuesRequest\x1a\x1d.hawser.v1.ListQueuesResponse\x12@\n" +
 	"\aUnserve\x12\x19.hawser.v1.UnserveRequest\x1a\x1a.hawser.v1.UnserveResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
@@ -1019,63 +1261,71 @@ func file_hawser_v1_queue_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_queue_proto_rawDescData
 }
 
-var file_hawser_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_hawser_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_hawser_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_hawser_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_hawser_v1_queue_proto_goTypes = []any{
 	(DueReason)(0),                // 0: hawser.v1.DueReason
-	(*ClaimDueRequest)(nil),       // 1: hawser.v1.ClaimDueRequest
-	(*Topic)(nil),                 // 2: hawser.v1.Topic
-	(*ClaimDueResponse)(nil),      // 3: hawser.v1.ClaimDueResponse
-	(*DueClaim)(nil),              // 4: hawser.v1.DueClaim
-	(*PostponeRequest)(nil),       // 5: hawser.v1.PostponeRequest
-	(*PostponeResponse)(nil),      // 6: hawser.v1.PostponeResponse
-	(*ListQueuesRequest)(nil),     // 7: hawser.v1.ListQueuesRequest
-	(*ListQueuesResponse)(nil),    // 8: hawser.v1.ListQueuesResponse
-	(*Queue)(nil),                 // 9: hawser.v1.Queue
-	(*UnserveRequest)(nil),        // 10: hawser.v1.UnserveRequest
-	(*UnserveResponse)(nil),       // 11: hawser.v1.UnserveResponse
-	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
-	(*Header)(nil),                // 13: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*Version)(nil),               // 15: hawser.v1.Version
-	(*Chain)(nil),                 // 16: hawser.v1.Chain
-	(*Effect)(nil),                // 17: hawser.v1.Effect
-	(*Message)(nil),               // 18: hawser.v1.Message
-	(*Agent)(nil),                 // 19: hawser.v1.Agent
+	(Admission)(0),                // 1: hawser.v1.Admission
+	(*ClaimDueRequest)(nil),       // 2: hawser.v1.ClaimDueRequest
+	(*Topic)(nil),                 // 3: hawser.v1.Topic
+	(*ClaimDueResponse)(nil),      // 4: hawser.v1.ClaimDueResponse
+	(*DueClaim)(nil),              // 5: hawser.v1.DueClaim
+	(*AdmitRequest)(nil),          // 6: hawser.v1.AdmitRequest
+	(*AdmitResponse)(nil),         // 7: hawser.v1.AdmitResponse
+	(*PostponeRequest)(nil),       // 8: hawser.v1.PostponeRequest
+	(*PostponeResponse)(nil),      // 9: hawser.v1.PostponeResponse
+	(*ListQueuesRequest)(nil),     // 10: hawser.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),    // 11: hawser.v1.ListQueuesResponse
+	(*Queue)(nil),                 // 12: hawser.v1.Queue
+	(*UnserveRequest)(nil),        // 13: hawser.v1.UnserveRequest
+	(*UnserveResponse)(nil),       // 14: hawser.v1.UnserveResponse
+	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
+	(*Header)(nil),                // 16: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*Version)(nil),               // 18: hawser.v1.Version
+	(*Chain)(nil),                 // 19: hawser.v1.Chain
+	(*Effect)(nil),                // 20: hawser.v1.Effect
+	(*Message)(nil),               // 21: hawser.v1.Message
+	(*Agent)(nil),                 // 22: hawser.v1.Agent
 }
 var file_hawser_v1_queue_proto_depIdxs = []int32{
-	2,  // 0: hawser.v1.ClaimDueRequest.topics:type_name -> hawser.v1.Topic
-	12, // 1: hawser.v1.ClaimDueRequest.ttl:type_name -> google.protobuf.Duration
-	12, // 2: hawser.v1.ClaimDueRequest.wait:type_name -> google.protobuf.Duration
-	13, // 3: hawser.v1.ClaimDueResponse.header:type_name -> hawser.v1.Header
-	4,  // 4: hawser.v1.ClaimDueResponse.claims:type_name -> hawser.v1.DueClaim
-	12, // 5: hawser.v1.ClaimDueResponse.waited:type_name -> google.protobuf.Duration
-	14, // 6: hawser.v1.ClaimDueResponse.time:type_name -> google.protobuf.Timestamp
+	3,  // 0: hawser.v1.ClaimDueRequest.topics:type_name -> hawser.v1.Topic
+	15, // 1: hawser.v1.ClaimDueRequest.ttl:type_name -> google.protobuf.Duration
+	15, // 2: hawser.v1.ClaimDueRequest.wait:type_name -> google.protobuf.Duration
+	16, // 3: hawser.v1.ClaimDueResponse.header:type_name -> hawser.v1.Header
+	5,  // 4: hawser.v1.ClaimDueResponse.claims:type_name -> hawser.v1.DueClaim
+	15, // 5: hawser.v1.ClaimDueResponse.waited:type_name -> google.protobuf.Duration
+	17, // 6: hawser.v1.ClaimDueResponse.time:type_name -> google.protobuf.Timestamp
 	0,  // 7: hawser.v1.DueClaim.reason:type_name -> hawser.v1.DueReason
-	15, // 8: hawser.v1.DueClaim.head:type_name -> hawser.v1.Version
-	16, // 9: hawser.v1.DueClaim.chain:type_name -> hawser.v1.Chain
-	17, // 10: hawser.v1.DueClaim.effects:type_name -> hawser.v1.Effect
-	18, // 11: hawser.v1.DueClaim.messages:type_name -> hawser.v1.Message
-	19, // 12: hawser.v1.PostponeRequest.agent:type_name -> hawser.v1.Agent
-	12, // 13: hawser.v1.PostponeRequest.delay:type_name -> google.protobuf.Duration
-	13, // 14: hawser.v1.PostponeResponse.header:type_name -> hawser.v1.Header
-	13, // 15: hawser.v1.ListQueuesResponse.header:type_name -> hawser.v1.Header
-	9,  // 16: hawser.v1.ListQueuesResponse.queues:type_name -> hawser.v1.Queue
-	12, // 17: hawser.v1.Queue.oldest_wait:type_name -> google.protobuf.Duration
-	13, // 18: hawser.v1.UnserveResponse.header:type_name -> hawser.v1.Header
-	1,  // 19: hawser.v1.Queues.ClaimDue:input_type -> hawser.v1.ClaimDueRequest
-	5,  // 20: hawser.v1.Queues.Postpone:input_type -> hawser.v1.PostponeRequest
-	7,  // 21: hawser.v1.Queues.ListQueues:input_type -> hawser.v1.ListQueuesRequest
-	10, // 22: hawser.v1.Queues.Unserve:input_type -> hawser.v1.UnserveRequest
-	3,  // 23: hawser.v1.Queues.ClaimDue:output_type -> hawser.v1.ClaimDueResponse
-	6,  // 24: hawser.v1.Queues.Postpone:output_type -> hawser.v1.PostponeResponse
-	8,  // 25: hawser.v1.Queues.ListQueues:output_type -> hawser.v1.ListQueuesResponse
-	11, // 26: hawser.v1.Queues.Unserve:output_type -> hawser.v1.UnserveResponse
-	23, // [23:27] is the sub-list for method output_type
-	19, // [19:23] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	18, // 8: hawser.v1.DueClaim.head:type_name -> hawser.v1.Version
+	19, // 9: hawser.v1.DueClaim.chain:type_name -> hawser.v1.Chain
+	20, // 10: hawser.v1.DueClaim.effects:type_name -> hawser.v1.Effect
+	21, // 11: hawser.v1.DueClaim.messages:type_name -> hawser.v1.Message
+	1,  // 12: hawser.v1.DueClaim.admission:type_name -> hawser.v1.Admission
+	16, // 13: hawser.v1.AdmitResponse.header:type_name -> hawser.v1.Header
+	15, // 14: hawser.v1.AdmitResponse.wait:type_name -> google.protobuf.Duration
+	22, // 15: hawser.v1.PostponeRequest.agent:type_name -> hawser.v1.Agent
+	15, // 16: hawser.v1.PostponeRequest.delay:type_name -> google.protobuf.Duration
+	16, // 17: hawser.v1.PostponeResponse.header:type_name -> hawser.v1.Header
+	16, // 18: hawser.v1.ListQueuesResponse.header:type_name -> hawser.v1.Header
+	12, // 19: hawser.v1.ListQueuesResponse.queues:type_name -> hawser.v1.Queue
+	15, // 20: hawser.v1.Queue.oldest_wait:type_name -> google.protobuf.Duration
+	16, // 21: hawser.v1.UnserveResponse.header:type_name -> hawser.v1.Header
+	2,  // 22: hawser.v1.Queues.ClaimDue:input_type -> hawser.v1.ClaimDueRequest
+	8,  // 23: hawser.v1.Queues.Postpone:input_type -> hawser.v1.PostponeRequest
+	6,  // 24: hawser.v1.Queues.Admit:input_type -> hawser.v1.AdmitRequest
+	10, // 25: hawser.v1.Queues.ListQueues:input_type -> hawser.v1.ListQueuesRequest
+	13, // 26: hawser.v1.Queues.Unserve:input_type -> hawser.v1.UnserveRequest
+	4,  // 27: hawser.v1.Queues.ClaimDue:output_type -> hawser.v1.ClaimDueResponse
+	9,  // 28: hawser.v1.Queues.Postpone:output_type -> hawser.v1.PostponeResponse
+	7,  // 29: hawser.v1.Queues.Admit:output_type -> hawser.v1.AdmitResponse
+	11, // 30: hawser.v1.Queues.ListQueues:output_type -> hawser.v1.ListQueuesResponse
+	14, // 31: hawser.v1.Queues.Unserve:output_type -> hawser.v1.UnserveResponse
+	27, // [27:32] is the sub-list for method output_type
+	22, // [22:27] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_queue_proto_init() }
@@ -1091,8 +1341,8 @@ func file_hawser_v1_queue_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_queue_proto_rawDesc), len(file_hawser_v1_queue_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   11,
+			NumEnums:      2,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

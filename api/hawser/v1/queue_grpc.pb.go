@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Queues_ClaimDue_FullMethodName   = "/hawser.v1.Queues/ClaimDue"
 	Queues_Postpone_FullMethodName   = "/hawser.v1.Queues/Postpone"
+	Queues_Admit_FullMethodName      = "/hawser.v1.Queues/Admit"
 	Queues_ListQueues_FullMethodName = "/hawser.v1.Queues/ListQueues"
 	Queues_Unserve_FullMethodName    = "/hawser.v1.Queues/Unserve"
 )
@@ -42,6 +43,10 @@ type QueuesClient interface {
 	// Postpone makes a claimed agent due after a delay, and not earlier. The agent's next save ends
 	// the postponement.
 	Postpone(ctx context.Context, in *PostponeRequest, opts ...grpc.CallOption) (*PostponeResponse, error)
+	// Admit checks a claim against the limit in its agent's newest labels, as if the claim were granted
+	// now. A claim that is not admitted counts under no limit. A retry may use up a second start of a
+	// rate. The call is unimplemented below feature level 5.
+	Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
 	// Unserve unregisters a prefix that ClaimDueRequest.serve registered as a queue.
@@ -85,6 +90,16 @@ func (c *queuesClient) Postpone(ctx context.Context, in *PostponeRequest, opts .
 	return out, nil
 }
 
+func (c *queuesClient) Admit(ctx context.Context, in *AdmitRequest, opts ...grpc.CallOption) (*AdmitResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AdmitResponse)
+	err := c.cc.Invoke(ctx, Queues_Admit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *queuesClient) ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListQueuesResponse)
@@ -119,6 +134,10 @@ type QueuesServer interface {
 	// Postpone makes a claimed agent due after a delay, and not earlier. The agent's next save ends
 	// the postponement.
 	Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error)
+	// Admit checks a claim against the limit in its agent's newest labels, as if the claim were granted
+	// now. A claim that is not admitted counts under no limit. A retry may use up a second start of a
+	// rate. The call is unimplemented below feature level 5.
+	Admit(context.Context, *AdmitRequest) (*AdmitResponse, error)
 	// ListQueues lists up to 2,000 queues, sorted by prefix and topic.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
 	// Unserve unregisters a prefix that ClaimDueRequest.serve registered as a queue.
@@ -138,6 +157,9 @@ func (UnimplementedQueuesServer) ClaimDue(*ClaimDueRequest, grpc.ServerStreaming
 }
 func (UnimplementedQueuesServer) Postpone(context.Context, *PostponeRequest) (*PostponeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Postpone not implemented")
+}
+func (UnimplementedQueuesServer) Admit(context.Context, *AdmitRequest) (*AdmitResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Admit not implemented")
 }
 func (UnimplementedQueuesServer) ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListQueues not implemented")
@@ -195,6 +217,24 @@ func _Queues_Postpone_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Queues_Admit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AdmitRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueuesServer).Admit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Queues_Admit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueuesServer).Admit(ctx, req.(*AdmitRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Queues_ListQueues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListQueuesRequest)
 	if err := dec(in); err != nil {
@@ -241,6 +281,10 @@ var Queues_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Postpone",
 			Handler:    _Queues_Postpone_Handler,
+		},
+		{
+			MethodName: "Admit",
+			Handler:    _Queues_Admit_Handler,
 		},
 		{
 			MethodName: "ListQueues",

@@ -144,7 +144,7 @@ func (d *Dispatcher) enqueue(t *term, c *call) (*group, error) {
 	prefix := c.Claim.Prefix
 	g := t.groups[prefix]
 	if g == nil {
-		g = &group{term: t, mu: &d.mu, prefix: prefix, wake: make(chan struct{}, 1)}
+		g = &group{term: t, mu: &d.mu, prefix: prefix, wake: make(chan struct{}, 1), definitions: definitions{}}
 		t.groups[prefix] = g
 		t.running.Go(func() { g.run(t.ctx) })
 	}

@@ -21,5 +21,6 @@
 // # Goroutines
 //
 // Package leader runs [Dispatcher.Run], which also runs the backfills of the index. A group's
-// goroutine ends with its last call, and starts one goroutine per proposal. Run waits for all of them.
+// goroutine ends when it has no call and no worker's definition of a limit is in use. It
+// starts one goroutine per proposal. Run waits for all of them.
 package dispatch

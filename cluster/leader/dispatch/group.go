@@ -75,6 +75,8 @@ type group struct {
 	term   *term
 	prefix hawser.AgentID
 	wake   chan struct{}
+	// definitions belongs to the group's goroutine.
+	definitions definitions
 	// mu is the Dispatcher's mutex. It guards calls, which is in order of arrival.
 	mu    *sync.Mutex
 	calls []*call
@@ -101,12 +103,12 @@ func (g *group) run(ctx context.Context) {
 	}
 }
 
-// removeFinished removes the finished calls from the group. If no call is left, it unregisters the
-// group and returns true.
+// removeFinished removes the finished calls from the group. If no call and no definition is left, it
+// unregisters the group and returns true.
 func (g *group) removeFinished() (isEmpty bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.calls = slices.DeleteFunc(g.calls, func(c *call) bool { return c.isFinished }); len(g.calls) > 0 {
+	if g.calls = slices.DeleteFunc(g.calls, func(c *call) bool { return c.isFinished }); len(g.calls)+len(g.definitions) > 0 {
 		return false
 	}
 	delete(g.term.groups, g.prefix)
@@ -145,21 +147,23 @@ type plan struct {
 	// applied.
 	scratch queue.Index
 	now     int64
-	// next caches, for each topic, the time at which its next agent is due.
-	next     map[string]int64
-	commands map[*call]*queue.Claim
+	// next caches, for each topic and definition, the time at which the next agent is due.
+	next        map[[2]string]int64
+	definitions definitions
+	commands    map[*call]*queue.Claim
 	// pause is the time until the next agent becomes due in a topic that a call waits for.
 	pause time.Duration
 }
 
 func (g *group) plan(calls []*call) (*plan, error) {
-	p := &plan{next: map[string]int64{}, commands: map[*call]*queue.Claim{}, pause: horizon}
+	p := &plan{next: map[[2]string]int64{}, definitions: g.definitions, commands: map[*call]*queue.Claim{}, pause: horizon}
 	v, err := g.term.View()
 	if err != nil {
 		return p, err
 	}
 	p.scratch.Tx, p.now = v.Tx(), max(v.State.Time, g.term.Now().UnixNano())
 	p.scratch.State.Time = p.now
+	p.pause = g.definitions.update(calls, p.now)
 	for _, c := range calls {
 		if err == nil && !c.isAbandoned() {
 			err = p.add(c)
@@ -189,30 +193,62 @@ func (p *plan) add(c *call) error {
 // dueTopics returns those topics of call c that have a due agent, in order of preference. It
 // returns only as many topics as fit in one command.
 func (p *plan) dueTopics(c *call) (topics []queue.Topic, err error) {
+	if c.Claim.Agent != "" {
+		return p.topicOfAgent(c)
+	}
 	var due []queue.Candidate
 	for _, t := range c.Claim.Topics {
-		at, isKnown := p.next[t.Name]
+		if p.scratch.State.Level < table.Level5 {
+			t.Definition = ""
+		}
+		t.Others = p.definitions.others(t)
+		key := [2]string{t.Name, t.Definition}
+		at, isKnown := p.next[key]
 		if !isKnown {
-			if at, err = p.scratch.Next(c.queueOf(t), p.now+int64(horizon)); err != nil {
+			if at, err = p.scratch.Next(c.Claim.Prefix, t, p.now+int64(horizon)); err != nil {
 				return nil, err
 			}
-			p.next[t.Name] = at
+			p.next[key] = at
 		}
-		if at <= p.now {
-			due = append(due, queue.Candidate{Topic: t, Time: at})
+		if p.awaits(at) {
 			continue
 		}
-		wait := time.Duration(at - p.now)
-		if wait > 100*time.Millisecond {
-			wait -= wait / 10 // the cluster's clock may run up to 10 % fast
-		}
-		p.pause = min(p.pause, wait)
+		due = append(due, queue.Candidate{Topic: t, Time: at})
 	}
 	slices.SortStableFunc(due, queue.Candidate.Compare)
 	for _, d := range due[:min(len(due), queue.MaxClaims)] {
 		topics = append(topics, d.Topic)
 	}
 	return topics, nil
+}
+
+// topicOfAgent returns the topic of the agent that call c names, if the agent's limit allows a claim. The
+// call waits only for that limit.
+func (p *plan) topicOfAgent(c *call) ([]queue.Topic, error) {
+	o, err := p.scratch.Offer(&c.Claim)
+	if err != nil || o.Topic == nil {
+		c.deadline = time.Time{}
+		return nil, err
+	}
+	if p.awaits(o.Time) {
+		return nil, nil
+	}
+	t := *o.Topic
+	t.Others = p.definitions.others(t)
+	return []queue.Topic{t}, nil
+}
+
+// awaits reports whether a cluster time is in the future, and then plans a round by that time.
+func (p *plan) awaits(at int64) bool {
+	if at <= p.now {
+		return false
+	}
+	wait := time.Duration(at - p.now)
+	if wait > 100*time.Millisecond {
+		wait -= wait / 10 // the cluster's clock may run up to 10 % fast
+	}
+	p.pause = min(p.pause, wait)
+	return true
 }
 
 // propose submits the command that claims agents for the waiting call c. The call keeps waiting if
