@@ -213,3 +213,41 @@ func TestWakeAt_ChecksTheQueue(t *testing.T) {
 		}
 	})
 }
+
+// A worker leaves a backlog under its limit while another worker has that limit's definition, and gets the
+// backlog within seconds after that worker has gone.
+func TestClaimDue_ReplacesOnlyUnusedLimits(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		ask := func(node int, definition string, wait time.Duration) <-chan []client.DueClaim {
+			worker, got := as(t, c, node, ""), make(chan []client.DueClaim, 1)
+			go func() {
+				claims, err := worker.ClaimDue(t.Context(), client.DueRequest{Prefix: "chat", Topics: []client.Topic{{LimitDefinition: definition}}, Max: 1, Wait: wait})
+				if err != nil {
+					t.Error(err)
+				}
+				got <- claims
+			}()
+			return got
+		}
+		limit := func(definition, slots string) client.SaveOption {
+			return client.Labels(map[string]string{
+				hawser.LabelQueue: "chat", hawser.LabelWake: "0", hawser.LabelLimit: "k", hawser.LabelConcurrency: slots, hawser.LabelLimitDefinition: definition,
+			})
+		}
+		saveDue(t, c.Client(), "chat/a", nil, limit("old", "1"))
+		saveDue(t, c.Client(), "chat/b", nil, limit("old", "1"))
+		wantDue(t, ask(0, "old", 0), "chat/a", hawser.DueWake)
+		began, old := time.Now(), ask(1, "old", 10*time.Second)
+		due := wantDue(t, ask(2, "new", time.Minute), "chat/b", hawser.DueWake)
+		if waited := time.Since(began); len(<-old) > 0 || waited < 10*time.Second || waited > 13*time.Second || due.Admission != hawser.LimitOutdated {
+			t.Errorf("after %s the claim is %s", waited, due.Admission)
+		}
+		for _, slots := range []string{"1", "2"} {
+			_, saveErr := due.Save(t.Context(), nil, limit("new", slots))
+			if isAdmitted, err := due.Admit(t.Context(), "chat"); errors.Join(saveErr, err) != nil || isAdmitted != (slots == "2") {
+				t.Errorf("with %s slots: %v, %v, %v", slots, isAdmitted, saveErr, err)
+			}
+		}
+	})
+}

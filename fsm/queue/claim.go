@@ -86,7 +86,7 @@ func (c *Claim) Fields(f *table.Fields) {
 
 // FieldLevel returns the feature level that the command's fields need.
 func (c *Claim) FieldLevel() uint32 {
-	if c.Agent != "" || slices.ContainsFunc(c.Topics, func(t Topic) bool { return t.Definition != "" }) {
+	if c.Agent != "" || slices.ContainsFunc(c.Topics, func(t Topic) bool { return t.Definition != "" || len(t.Others) > 0 }) {
 		return table.Level5
 	}
 	return 0

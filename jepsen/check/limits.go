@@ -14,16 +14,9 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// These are the ways in which a key's limit changes, as recorded in the Reason of a [history.Limit].
-// A key's limit changes at most once, with the first version that has the new limit.
-const (
-	// ChangeRelabel means that an operator saves each waiting agent with the new limit. Agents that the
-	// operator misses may keep the old limit.
-	ChangeRelabel = "relabel"
-	// ChangeDeploy means that the workers' code has the new limit, which applies to all agents of the key.
-	// A worker that claims an agent with the old limit saves the new limit, and does no work.
-	ChangeDeploy = "deploy"
-)
+// ChangeRelabel is the Reason of a [history.Limit] that replaces its key's first limit. An operator saves
+// each waiting agent with the new limit. Agents that the operator misses may keep the old limit.
+const ChangeRelabel = "relabel"
 
 // maxTurns is the number of claims that one tenant may get while another tenant waits.
 const maxTurns = 2
@@ -31,7 +24,7 @@ const maxTurns = 2
 // Limits checks the claims of agents with a limit key, as watchers saw them. Each key is a tenant.
 //   - In log order, no more agents with one key are claimed at once than its concurrency allows.
 //   - On the cluster's clock, the claims of a key with a rate are at least its interval apart.
-//   - Keys take turns. While a key has a due agent that its current limit allows, no other key gets more
+//   - The keys of a topic take turns. While a key has a due agent that its current limit allows, no other key gets more
 //     than maxTurns claims. Newer agents without a limit count together as one key.
 //
 // The last rule counts claims instead of time, so it also holds during faults. It shows that a raised or
@@ -84,9 +77,8 @@ type turn struct {
 // tenant holds the claims of one limit key, in log order.
 type tenant struct {
 	turns []*turn
-	// initial is the key's first limit. change is the first version with a changed limit, or nil.
-	initial history.Op
-	change  *history.Op
+	// change is the first version with a changed limit, or nil.
+	change *history.Op
 }
 
 func newSchedule(ops []history.Op, hold time.Duration) *schedule {
@@ -99,9 +91,7 @@ func newSchedule(ops []history.Op, hold time.Duration) *schedule {
 		case op.Kind == history.Limit:
 			limits[op.Agent] = append(limits[op.Agent], op)
 			t := cmp.Or(s.tenants[op.Key], &tenant{})
-			if s.tenants[op.Key] = t; op.Reason == "" {
-				t.initial = op
-			} else if t.change == nil || op.Revision < t.change.Revision {
+			if s.tenants[op.Key] = t; op.Reason != "" && (t.change == nil || op.Revision < t.change.Revision) {
 				t.change = &op
 			}
 		}
@@ -190,8 +180,6 @@ type wait struct {
 	// since is the cluster time at which the period began. The key's claim with the index end ends it.
 	since int64
 	end   int
-	// hasOldLimit is true if an agent of the key still had the old limit.
-	hasOldLimit bool
 }
 
 // waitBefore returns the wait that ends with the key's claim i, and reports whether the key waited. It
@@ -210,12 +198,12 @@ func (s *schedule) waitBefore(t *tenant, i int) (w wait, ok bool) {
 		switch {
 		case later.created > end.Machine:
 		case later.limit.Reason == "" || later.limit.Revision > end.Revision:
-			w.hasOldLimit = true
-		case current.Reason == ChangeRelabel && later.limit.Version > 1:
+			return w, false // the agent still had the old limit
+		case later.limit.Version > 1:
 			w.since = max(w.since, later.limit.Machine) // the change is complete with the operator's last save
 		}
 	}
-	return w, w.since < end.Machine && (!w.hasOldLimit || current.Reason == ChangeDeploy)
+	return w, w.since < end.Machine
 }
 
 // freeSince returns the cluster time at which the key had a free slot again after its first n claims, if
@@ -241,6 +229,9 @@ func (v *Verdict) checkWait(s *schedule, t *tenant, w wait) {
 		if c.granted.Machine >= end.granted.Machine {
 			break
 		}
+		if c.limit.Value != end.limit.Value {
+			continue // another topic has other workers
+		}
 		if c.limit.Number != 0 || c.limit.TTL != 0 {
 			ahead[c.limit.Key] = append(ahead[c.limit.Key], c)
 		} else if c.created > w.since {
@@ -249,32 +240,12 @@ func (v *Verdict) checkWait(s *schedule, t *tenant, w wait) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(ahead)) {
 		if list := ahead[key]; len(list) > maxTurns {
-			v.addClassified("progress/keys-take-turns", t.factsOf(w, list), "the key %q could run, but waited for %s, in which the key %q got %d claims: %s\n  before %s",
+			rival := "behind-a-key"
+			if key == "" {
+				rival = "behind-unlimited-agents"
+			}
+			v.addClassified("progress/keys-take-turns", []string{rival}, "the key %q could run, but waited for %s, in which the key %q got %d claims: %s\n  before %s",
 				end.limit.Key, time.Duration(end.granted.Machine-w.since), key, len(list), describe(list[len(list)-1].granted), describe(end.granted))
 		}
 	}
-}
-
-// factsOf describes a wait during which the claims in ahead were granted.
-func (t *tenant) factsOf(w wait, ahead []*turn) (facts []string) {
-	var newest, oldIntervalEnd int64
-	for _, c := range ahead {
-		newest = max(newest, c.created)
-	}
-	for _, c := range t.turns[:w.end] {
-		oldIntervalEnd = max(oldIntervalEnd, c.granted.Machine+int64(c.limit.TTL))
-	}
-	if newest <= w.since {
-		facts = append(facts, "behind-older-backlog")
-	}
-	if oldIntervalEnd > w.since && newest <= oldIntervalEnd {
-		facts = append(facts, "within-old-interval")
-	}
-	switch {
-	case !w.hasOldLimit:
-		return append(facts, "backlog-has-current-limit")
-	case t.freeSince(w.end, capacity(t.initial)) > w.since:
-		facts = append(facts, "old-concurrency-full")
-	}
-	return append(facts, "backlog-has-old-limit")
 }

@@ -72,7 +72,7 @@ func starve(s *queueScript) {
 // Claim: the checker follows a key's current limit, and names the facts of each wait that is too long.
 func TestLimits_ChangesAndTurns(t *testing.T) {
 	one, two, slow := history.Op{Number: 1}, history.Op{Number: 2}, history.Op{TTL: time.Hour}
-	by := func(reason string, limit history.Op) history.Op { limit.Reason = reason; return limit }
+	changed := func(limit history.Op) history.Op { limit.Reason = check.ChangeRelabel; return limit }
 	// change returns a script in which a1 is claimed, the limit changes, newer agents run, and a2 runs last.
 	change := func(first, second history.Op, saved ...string) func(*queueScript) {
 		return func(s *queueScript) {
@@ -90,25 +90,24 @@ func TestLimits_ChangesAndTurns(t *testing.T) {
 		hold time.Duration
 		want string
 	}{
-		"starved":     {play: starve, want: "[behind-older-backlog backlog-has-current-limit]"},
+		"starved":     {play: starve, want: "[behind-a-key]"},
 		"restored":    {play: starve, hold: time.Second},
 		"in turns":    {play: func(s *queueScript) { s.save(two, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "b1", "a3") }},
 		"no limit":    {play: func(s *queueScript) { s.save(history.Op{}, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "a3", "b1") }},
-		"passed over": {play: func(s *queueScript) { s.save(two, "a1"); s.overtake(); s.run("a1") }, want: "[backlog-has-current-limit]"},
+		"passed over": {play: func(s *queueScript) { s.save(two, "a1"); s.overtake(); s.run("a1") }, want: "[behind-unlimited-agents]"},
 		"full":        {play: change(one, one)},
 		"slow":        {play: change(slow, slow)},
-		"relabelled":  {play: change(slow, by(check.ChangeRelabel, two), "a2"), want: "[within-old-interval backlog-has-current-limit]"},
-		"missed":      {play: change(slow, by(check.ChangeRelabel, two), "a3")},
-		"deployed":    {play: change(slow, by(check.ChangeDeploy, two), "a1"), want: "[within-old-interval backlog-has-old-limit]"},
-		"removed":     {play: change(one, by(check.ChangeDeploy, history.Op{}), "a1"), want: "[old-concurrency-full backlog-has-old-limit]"},
+		"relabelled":  {play: change(slow, changed(two), "a2"), want: "[behind-unlimited-agents]"},
+		"missed":      {play: change(slow, changed(two), "a3")},
+		"removed":     {play: change(one, changed(history.Op{}), "a2"), want: "[behind-unlimited-agents]"},
 		"raised": {play: func(s *queueScript) {
 			s.save(one, "a1", "a2")
-			s.save(by(check.ChangeDeploy, two), "a1")
+			s.save(changed(two), "a1")
 			s.grant("a1", "a2")
 		}},
 		"lowered": {want: "claimed at once", play: func(s *queueScript) {
 			s.save(two, "a1", "a2")
-			s.save(by(check.ChangeRelabel, one), "a1", "a2")
+			s.save(changed(one), "a1", "a2")
 			s.grant("a1", "a2")
 		}},
 	} {
@@ -121,7 +120,7 @@ func TestLimits_ChangesAndTurns(t *testing.T) {
 
 // Claim: a known failure is counted, and hides no other violation, however often it occurs.
 func TestExcuse(t *testing.T) {
-	list := known.List{{Name: "starved", Check: "progress/keys-take-turns", Needs: []string{"behind-older-backlog"}}}
+	list := known.List{{Name: "starved", Check: "progress/keys-take-turns", Needs: []string{"behind-a-key"}}}
 	verdicts := []check.Verdict{limitsOf(starve, 0), limitsOf(func(s *queueScript) {
 		for i := range 30 {
 			names := strings.Fields(fmt.Sprintf("a%d-1 a%[1]d-2 a%[1]d-3 b%[1]d", i))

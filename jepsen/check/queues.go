@@ -126,11 +126,7 @@ func (v *Verdict) checkOrder(steps []history.Op, claims claimsByAgent) {
 			if k < 0 || steps[i+k].Sent >= wake {
 				continue
 			}
-			var facts []string
-			if step.Epoch != previous.Epoch {
-				facts = append(facts, "first-step-of-claim")
-			}
-			v.addClassified("messages/message-before-timer", facts, "a timer overtook a message that was sent %s before the wake time: %s\n  before %s",
+			v.add("a timer overtook a message that was sent %s before the wake time: %s\n  before %s",
 				time.Duration(wake-steps[i+k].Sent), describe(step), describe(steps[i+k]))
 		case step.Reason == CauseMessage && step.Sent > wake:
 			// A claim that began before the wake time does not see the timer.

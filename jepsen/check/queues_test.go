@@ -69,7 +69,7 @@ func TestWakeUps_Order(t *testing.T) {
 	}{
 		{9 * ms, true, ""},
 		{11 * ms, false, ""},
-		{9 * ms, false, "[first-step-of-claim]: a timer overtook a message"},
+		{9 * ms, false, "a timer overtook a message"},
 		{11 * ms, true, "overtook the timer"},
 	} {
 		message := history.Op{Kind: history.Step, Agent: "a", Version: 3, Epoch: 1, Reason: check.CauseMessage, Value: "m", Sent: c.sent}

@@ -145,6 +145,7 @@ const (
 	// Limit records a stored Version that gave its agent the limit key Key. Number agents with that key
 	// may be claimed at once, or any number if Number is 0. Their claims must be at least TTL apart.
 	// Reason is "" for the key's first limit, and otherwise names the way in which the limit changed.
+	// Value is the agent's topic.
 	Limit Kind = "limit"
 	// Stream appends Number chunks for each of the attempts in Values to the agent's output stream.
 	Stream Kind = "stream"

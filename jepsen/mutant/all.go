@@ -302,6 +302,11 @@ func All() []Mutant {
 			File: "gateway/lease.go", Change: []string{"range resp.GetEnded()", "range resp.GetEnded()[:0]"},
 		},
 		{
+			Name: "slot-behind-start", Defect: "an agent that needs only a slot waits behind the agents that wait for a rate",
+			Test: "TestQueues_SlotBeforeStart",
+			File: "fsm/queue/limit.go", Change: []string{"return p.topic + ratedLane", "return p.topic"},
+		},
+		{
 			Name: "heartbeats-overtake", Defect: "raft handles heartbeats concurrently with the goroutine that runs elections",
 			Test: "TestTransport_HeartbeatsDoNotRaceWithElections",
 			File: "cluster/consensus/transport.go", Change: []string{

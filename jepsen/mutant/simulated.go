@@ -107,6 +107,24 @@ func Simulated() []Mutant {
 			Workloads: []string{"queues"}, Faults: []string{"kill-one"},
 		},
 		{
+			Name: "old-rate-kept", Defect: "after a rate is raised, its key waits for the interval of the old rate",
+			By:   []string{"limits"},
+			File: "fsm/queue/limit.go", Change: []string{"max(l.started+b.interval, l.hold", "max(l.next, l.hold"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "old-limit-kept", Defect: "after a deploy, each waiting agent is first claimed under its old limit",
+			By:   []string{"limits"},
+			File: "fsm/queue/definition.go", Change: []string{"found.lowerTo(s)", "_ = s"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "keys-starve", Defect: "limit keys are served by the age of their oldest agent",
+			By:   []string{"limits"},
+			File: "fsm/queue/limit.go", Change: []string{"n.head.time, n.turn, l.allows", "n.head.time, l.allows"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
 			Name: "append-repeated", Defect: "a stream executes the retry of its newest append again",
 			By:   []string{"streams"},
 			File: "fsm/stream/append.go", Change: []string{"w.sequence >= c.Sequence", "w.sequence > c.Sequence"},

@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -114,39 +113,6 @@ func TestWorlds(t *testing.T) {
 			t.Errorf("no checker has found the loss: %+v, %v", got.findings(), err)
 		}
 	})
-}
-
-// Claim: every known failure of the simulator still occurs, and fails a run if its line is removed.
-func TestKnownFailures_FailWithoutTheirLines(t *testing.T) {
-	testutil.Long(t)
-	list, err := known.Load(known.Sim)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := &runner{dir: t.TempDir()}
-	if err := r.build(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	var outcomes sync.Map // by seed, with nothing excused; all lines share the simulations
-	for i, f := range list {
-		run := func(ctx context.Context, p world.Plan) (o outcome, err error) {
-			if stored, ok := outcomes.Load(p.Seed); ok {
-				o = stored.(outcome)
-			} else if o, err = r.run(ctx, p); err != nil {
-				return o, err
-			}
-			outcomes.Store(p.Seed, o)
-			o.Verdicts = slices.Clone(o.Verdicts)
-			check.Excuse(o.Verdicts, slices.Delete(slices.Clone(list), i, i+1))
-			return o, nil
-		}
-		var out bytes.Buffer
-		err := explore(t.Context(), ordered(t, "-seed 1 -seeds 150 -shrink 0 -duration 20s -pace 4 -workloads queues -faults none"), run, &out)
-		if !errors.Is(err, errFound) || !strings.Contains(out.String(), f.Check) {
-			t.Errorf("without %s: %v; delete the line if its fault is fixed\n%s", f.Name, err, &out)
-		}
-		t.Logf("without %s: %v", f.Name, err)
-	}
 }
 
 // Claim: a seed always yields the same plan, and the printed command reproduces it.

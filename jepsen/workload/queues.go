@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -106,7 +107,7 @@ func isBehind(ctx context.Context, conn *client.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	queues, err := conn.Queues(ctx, QueuesName)
-	return err != nil || len(queues) > 0 && queues[0].Due+queues[0].Limited+queues[0].Running >= maxBacklog
+	return err != nil || slices.ContainsFunc(queues, func(q hawser.Queue) bool { return q.Due+q.Limited+q.Running >= maxBacklog })
 }
 
 func (q *Queues) send(ctx context.Context, id int, sender *client.Sender, to string) {
@@ -129,6 +130,11 @@ func (q *Queues) enqueue(ctx context.Context, id int, conn *client.Client, name 
 
 // serve runs due agents until ctx is done.
 func (q *Queues) serve(ctx context.Context, id int, conn *client.Client, concurrency int, ttl time.Duration) error {
+	var deployed sync.WaitGroup
+	defer deployed.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	deployed.Go(func() { q.serveDeployed(ctx, id, conn, concurrency, ttl) })
 	s := agent.Service[job]{
 		Prefix: QueuesName, Concurrency: concurrency,
 		Config: agent.Config[job]{TTL: ttl, Grace: 50 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)},
@@ -160,7 +166,7 @@ func stepOf(ctx context.Context, name string, t *agent.Turn[job]) error {
 		case isShared(name):
 			return nil
 		case t.State.Task != nil:
-			return t.State.Task.step(ctx, t)
+			return t.State.Task.step(ctx)
 		case t.State.IsStarted:
 			return agent.Done
 		}

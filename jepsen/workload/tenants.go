@@ -33,8 +33,10 @@ type limit struct {
 	Key         string
 	Concurrency uint64        `json:",omitempty"`
 	Interval    time.Duration `json:",omitempty"`
-	// Change is [check.ChangeRelabel] or [check.ChangeDeploy] if the limit replaces the key's first limit.
+	// Change is [check.ChangeRelabel] if the limit replaces the key's first limit.
 	Change string `json:",omitempty"`
+	// Definition is set for the tasks of [deployTopic].
+	Definition string `json:",omitempty"`
 }
 
 // labels returns the option that gives an agent the limit.
@@ -43,10 +45,14 @@ func (l limit) labels() client.SaveOption {
 		return client.Labels(nil)
 	}
 	declared, _ := json.Marshal(l) //nolint:errchkjson // strings and numbers always encode
-	return client.Labels(map[string]string{
+	labels := map[string]string{
 		labelDeclared: string(declared), hawser.LabelLimit: l.Key,
 		hawser.LabelConcurrency: fmt.Sprint(l.Concurrency), hawser.LabelRate: fmt.Sprint("1/", l.Interval.Milliseconds()),
-	})
+	}
+	if l.Definition != "" {
+		labels[hawser.LabelTopic], labels[hawser.LabelLimitDefinition] = deployTopic, l.Definition
+	}
+	return client.Labels(labels)
 }
 
 // recordLimit records the limit that the writer of a version has set, if any.
@@ -59,9 +65,12 @@ func (q *Queues) recordLimit(v hawser.Version) error {
 	if err := json.Unmarshal([]byte(text), &l); err != nil {
 		return fmt.Errorf("the limit of %s@%d: %w", v.Agent, v.Number, err)
 	}
+	if l.Definition == oldDefinition { // an outdated limit must neither delay a claim nor count it
+		l = limit{Key: l.Key + "-outdated"}
+	}
 	q.recorder.Record(history.Op{
 		Client: Harness, Kind: history.Limit, Agent: v.Agent.Name, Version: v.Number, Revision: uint64(v.Revision), Machine: v.CreatedAt.UnixNano(),
-		Key: l.Key, Number: l.Concurrency, TTL: l.Interval, Reason: l.Change, Stale: true, Outcome: history.OK,
+		Key: l.Key, Number: l.Concurrency, TTL: l.Interval, Reason: l.Change, Value: v.Labels[hawser.LabelTopic], Stale: true, Outcome: history.OK,
 	})
 	return nil
 }
@@ -74,22 +83,16 @@ type task struct {
 	Deployed *limit `json:",omitempty"`
 }
 
-// step makes the task's call. If the task has an outdated limit, step instead saves the workers' limit and
-// returns the task to the queue, as a worker of durable runs does.
-func (k *task) step(ctx context.Context, t *agent.Turn[job]) error {
-	if k.Deployed != nil {
-		t.With(k.Deployed.labels())
-		t.SleepFor(0)
-		k.Deployed = nil
-		return nil
-	}
+// step makes the task's call.
+func (k *task) step(ctx context.Context) error {
 	if !async.Sleep(ctx, k.Takes) {
 		return ctx.Err()
 	}
 	return agent.Done
 }
 
-// backlog describes the tasks of one tenant. If second has no Change, the limit stays first.
+// backlog describes the tasks of one tenant. If second has neither a Change nor a Definition, the limit
+// stays first.
 type backlog struct {
 	size          int
 	takes         time.Duration
@@ -112,7 +115,11 @@ func drawBacklog(rng *rand.Rand, key string) backlog {
 	if rng.IntN(4) == 0 {
 		b.second = limit{Key: key}
 	}
-	b.second.Change = oneOf(rng, check.ChangeRelabel, check.ChangeDeploy)
+	if rng.IntN(2) == 0 {
+		b.second.Change = check.ChangeRelabel
+		return b
+	}
+	b.first.Definition, b.second.Definition = oldDefinition, newDefinition
 	return b
 }
 
@@ -133,7 +140,7 @@ func (q *Queues) startTenants(ctx context.Context, id int, conn *client.Client, 
 // the limit, it then saves the waiting tasks with the new limit, and adds one task.
 func (q *Queues) startBacklog(ctx context.Context, id int, conn *client.Client, rng *rand.Rand, b backlog) bool {
 	state := job{Task: &task{Takes: b.takes}}
-	if b.second.Change == check.ChangeDeploy {
+	if b.second.Definition != "" {
 		state.Task.Deployed = &b.second
 	}
 	encoded, _ := json.Marshal(state) //nolint:errchkjson // strings and numbers always encode
