@@ -12,6 +12,7 @@ import itertools
 import pathlib
 import re
 import threading
+import time
 
 import pytest
 from outside import working
@@ -223,8 +224,91 @@ def test_a_rate_counts_starts_and_not_continuations(db):
 def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):
     old, new = (durable.workflow(name="job", limit=durable.Limit(1, name=name))(lambda run: 7) for name in ("old", "new"))
     with working(db, old), working(db, new):
+        until(lambda: total(db, "waiting_workers") == 2)
         assert durable.workflow(name="job")(lambda run: 7).start("a").result(timeout=120) == 7
-    assert db.agent("runs/a").show().head == 4
+    assert db.agent("runs/a").show().head <= 5  # each worker may save its limit once
+
+
+def test_limits_hold_on_nodes_that_know_no_definitions(db, monkeypatch, caplog):
+    gate, call = Gate(), db.call
+
+    def like_an_old_node(method, path, **options):
+        if path == "queues/admit":
+            raise HawserError("this node has no such route", code="unimplemented")
+        if path == "queues/claim" and b"limit_definition" in options["body"]:
+            raise Invalid("unknown field")
+        return call(method, path, **options)
+
+    monkeypatch.setattr(db, "call", like_an_old_node)
+    job = durable.workflow(name="job", limit=durable.Limit(1))(lambda run: run.step("work", gate, run.id))
+    handles = [durable.workflow(name="job")(lambda run: None).start(run) for run in "ab"]
+    with working(db, job):
+        with gate:
+            until(lambda: total(db, "limited") == 1 and gate.entered)
+            assert len(gate.entered) == 1
+        for handle in handles:
+            handle.result(timeout=120)
+    durable.workflow(name="parent")(lambda run: run.call(job)).run("parent", hawser=db)
+    assert "ignores the limits of its children" in caplog.text
+
+
+def test_a_parent_in_run_gives_its_slot_to_its_descendants(db):
+    @durable.workflow(limit=durable.Limit(1))
+    def tree(run, depth):
+        return sum(child.result() for child in [run.spawn(tree, depth - 1) for _ in range(2)]) if depth else 1
+
+    assert in_thread(tree.run, "a", 2).result(120) == 4
+
+
+def test_the_retries_of_a_step_keep_a_short_interval(db):
+    times = []
+
+    def call():
+        times.append(time.monotonic())
+        if len(times) < 4:
+            raise ConnectionError
+
+    job = durable.workflow(limit=durable.Limit(rate=4))(lambda run: run.step("call", call, retries=5, pause=0))
+    began = time.monotonic()
+    with working(db, job):
+        job.start("a").result(timeout=120)
+    assert times[-1] - began > 0.65  # the cluster's clock may be 10 % fast
+
+
+def test_a_retry_by_prefix_skips_children_whose_failure_may_be_handled(db):
+    child = durable.workflow(name="child")(lambda run: run.step("fail", int, "x"))
+
+    @durable.workflow
+    def parent(run, waits):
+        started = run.spawn(child)
+        if waits:
+            with contextlib.suppress(durable.RunFailed):
+                started.result()
+        return started.id
+
+    with working(db, parent, child):
+        children = [parent.start(f"shop/{name}", name != "left").result(timeout=120) for name in ("left", "handled", "gone")]
+        for run in children:
+            idle_in(run, "failed")
+    with db.agent("runs/shop/gone").claim() as own:
+        own.delete()
+    assert durable.retry_all("shop") == children[:1]
+
+
+def test_a_cancelled_run_shows_a_step_as_begun_only_while_a_process_is_in_it(db):
+    gate = Gate()
+    job = durable.workflow(lambda run: run.step("work", gate, run.id, once=True))
+    with working(db, job), gate:
+        job.start("alive")
+        until(lambda: gate.entered)
+        alive = db.agent("runs/alive")
+        state, labels = alive.load(), alive.show().version.labels
+        durable.cancel("alive")
+        until(lambda: "interrupted" not in durable.status("alive").steps["work"])
+        assert [run.id for run in durable.list(ended=True)] == ["alive"]
+    db.agent("runs/killed").save(state, labels=labels)
+    durable.cancel("killed")
+    assert "interrupted" in durable.status("killed").steps["work"]
 
 
 def test_a_short_sleep_gives_way_to_a_run_that_the_limit_holds_back(db, monkeypatch):

@@ -34,6 +34,7 @@ log = logging.getLogger("hawserdb")
 TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
+ADMITTED, OUTDATED = "admitted", "outdated"  # of a grant; no worker has the definition of an outdated limit
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
@@ -65,8 +66,8 @@ class Grant:
         """Why the agent was due: ``"wake"``, ``"message"`` or ``"expired"``."""
         self.failures: int = found.get("failures", 0)
         """The number of postponements and expired claims since the agent's last save."""
-        self.needs_admission: bool = found.get("needs_admission", False)
-        """Whether the agent has another limit than the caller, so that the claim counts under no limit until :func:`admit`."""
+        self.admission: str = found.get("admission", ADMITTED)
+        """Unless ADMITTED, the agent has another limit than the caller, and the claim counts under no limit."""
         self.since = since
         """A time on the local clock after which the cluster granted the claim."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
@@ -108,18 +109,18 @@ def postpone(own: Owned, seconds: float) -> None:
         log.log(logging.DEBUG if isinstance(error, OwnershipLost) else logging.WARNING, "cannot postpone %r: %s", own.name, error)
 
 
-def admit(own: Owned, rate: str = "") -> tuple[bool, float]:
+def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
     """Count a claim under the limit in its agent's labels or, with ``rate``, count one more start under that limit's key.
 
-    Return whether the limit allows that, and the seconds until the start. A cluster below feature level 5 allows everything.
+    Return whether the limit allows that, and the seconds until the start. Return None below feature level 5.
     """
-    body: dict[str, Any] = {"agent": own.name, "fence": own.hold.fence, **({"rate": rate} if rate else {})}
+    body = {"prefix": prefix, "agent": own.name, "fence": own.hold.fence, "rate": rate}
     try:
         answer = own._db.call("POST", "queues/admit", body=json.dumps(body).encode()).json()
     except HawserError as error:
         if error.code != "unimplemented":
             raise
-        return True, 0
+        return None
     return answer["admitted"], answer["wait_ms"] / 1000
 
 
@@ -135,24 +136,18 @@ class Claimer:
         self.accepted: Future[None] = Future()
         """Done once the cluster has accepted a claim call, which shows that it has queues."""
 
-    @property
-    def may_have_definitions(self) -> bool:
-        """Whether the cluster may support definitions of limits, and claims of one agent. A recent call has not shown otherwise."""
-        return now() >= self._recheck_at
-
     def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = "") -> list[Grant]:
         """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
 
         The list is empty after the wait, an interruption or an outage. An outage, and a cluster that is too old,
         are logged once. Errors that no retry can fix, such as a missing permission, are raised.
-        With ``agent``, the call claims only that agent, and waits only for its limit.
+        With ``agent``, the call claims only that agent, and waits only for its limit. It then raises all errors.
         """
         interrupt = self._interrupt
         queues = [{**vars(topic)} for topic in topics]
         for queue in queues:
-            if not (queue["limit_definition"] and self.may_have_definitions):
+            if not (queue["limit_definition"] and now() >= self._recheck_at):
                 del queue["limit_definition"]
-        has_new_fields = bool(agent) or any("limit_definition" in queue for queue in queues)
         request = {
             "prefix": self._prefix,
             "serve": self._serve,
@@ -168,9 +163,11 @@ class Claimer:
                 return []
             answer = self._db.call("POST", "queues/claim", body=json.dumps(request).encode(), wait=wait, interrupt=interrupt).json()
         except HawserError as error:
-            if has_new_fields and error.code in ("invalid", "unimplemented"):  # nodes of 0.3.0 reject unknown fields
+            if agent and not interrupt.fired.is_set():
+                raise
+            if error.code == "invalid" and any("limit_definition" in queue for queue in queues):  # nodes of 0.3.0 reject the field
                 self._recheck_at = now() + RECHECK
-                return [] if agent else self.claim(count, topics, wait)
+                return self.claim(count, topics, wait, agent=agent)
             if not interrupt.fired.is_set():
                 self._handle(error)
             return []

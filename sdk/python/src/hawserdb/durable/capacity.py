@@ -73,7 +73,13 @@ class Capacity:
             room, running = self._room(), collections.Counter(job.workflow for job in self._jobs)
             self._offered = set(room)
             topics = [
-                Topic(name, min(room[one], self._free()), max(min(one._priority, MAX_PRIORITY), -MAX_PRIORITY), running[one])
+                Topic(
+                    name,
+                    min(room[one], self._free()),
+                    max(min(one._priority, MAX_PRIORITY), -MAX_PRIORITY),
+                    running[one],
+                    one._limit_definition,
+                )
                 for name, one in self._by_topic.items()
                 if one in room
             ]

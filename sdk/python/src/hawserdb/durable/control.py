@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -35,15 +36,17 @@ from .journal import (
     children_of,
     format_of,
     is_failure,
+    is_retried,
     labels_of,
-    limit_labels,
     values_of,
 )
+from .limit import limit_labels
 from .pages import steps_in
 from .records import encode
 
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
 SAVE_TIMEOUT = 10  # seconds after which the caller gets the error of an outage
+CACHED_PARENTS = 64  # runs are listed by id, so the children of a parent are close together
 
 Questions = Mapping[str, Mapping[str, Any]]
 
@@ -92,7 +95,7 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
     question = choose(state["questions"])
     if not state.keys() & {"cancelled", "result"}:
         questions = {**state["questions"], question: _pack_answer(value, question, state["questions"], format_of(state))}
-        labels = labels_of(state["workflow"], OPEN) | limit_labels(state)
+        labels = labels_of(state["workflow"], OPEN) | limit_labels(state, is_retried=is_retried(questions))
         if save_if_unowned(agent, encode({**state, "questions": questions}), labels):
             return
     if any("began" in record for record in steps_in(state["steps"]).values()) and (owner := agent.show().owner):
@@ -265,6 +268,9 @@ def propagate_cancellation(journal: Journal) -> None:
 def retry_all(prefix: str, *, hawser: Hawser | None = None) -> list[str]:
     """Continue all failed runs below a prefix. Runs that wait for any other answer stay as they are.
 
+    A child is skipped if its parent has received its failure, or was deleted. If that failure has ended the
+    parent, the parent's retry continues the child.
+
     Args:
         prefix: The first segments of their ids. An empty prefix means all runs.
         hawser: The client; by default one for ``$HAWSER_URL``.
@@ -295,7 +301,30 @@ def cancel_all(prefix: str, *, reason: str = "", hawser: Hawser | None = None) -
 def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
     """Retry the failed runs below a prefix, and yield the id of each."""
     failed = (run.id for run in inspection.list(prefix, hawser=hawser) if run.state == "failed")
-    return _change_each(failed, lambda run_id: retry(run_id, hawser=hawser))
+    read_parent = functools.lru_cache(CACHED_PARENTS)(functools.partial(_read_parent, hawser))
+
+    def is_needed(run_id: str) -> bool:
+        parent = agent_of(run_id, hawser).load(default={}).get("parent")
+        if not parent or parent["child"] != run_id:  # a fork of a child has no parent
+            return True
+        started_at, received = read_parent(parent["id"])
+        if started_at is None or parent.get("started_at", started_at) != started_at:
+            log.warning("skipping run %r: its parent is gone, and may have handled the failure; retry the run by its id", run_id)
+            return False
+        return run_id not in received
+
+    # Choose all runs first, because a retried parent forgets the failure of its child.
+    return _change_each([*filter(is_needed, failed)], lambda run_id: retry(run_id, hawser=hawser))
+
+
+def _read_parent(hawser: Hawser, run_id: str) -> tuple[float | None, set[str]]:
+    """Return when a run started, or None if it is gone, and the children whose failures it has received."""
+    state = agent_of(run_id, hawser).load(default=None)
+    if not isinstance(state, dict) or "steps" not in state:
+        return None, set()
+    return state.get("started_at", 0), {
+        step["child"] for step in steps_in(state["steps"]).values() if step.keys() >= {"child", "error"}
+    }
 
 
 def cancel_each(prefix: str, reason: str, hawser: Hawser) -> Iterator[str]:

@@ -23,6 +23,7 @@ MAX_PERIOD = 366 * 86400
 MAX_KEY = 200  # bytes; a longer key is shortened with its digest
 DEFINED = "limit_definition"  # the field of a run that identifies the code from which its field "limit" comes
 RATE_WAIT = "rate_wait"  # the field of a run with the time until which the retry of a step pauses for the rate
+QUEUED = -1  # replaces that time once the run waits for the rate in its queue
 
 
 @dataclass(frozen=True)
@@ -79,16 +80,14 @@ class Limit:
         return labels | ({RATE: f"{self.rate}/{math.ceil(1000 * self._seconds)}"} if self.rate else {})
 
     def _definition(self, workflow: str) -> str:
-        """Return a text that changes with this limit, in the form ``KEYS/REST``. ``KEYS`` is empty without a key function.
+        """Return a digest that changes with this limit.
 
-        A change that this text misses, as in a function that the key function calls, applies when a run is granted.
+        A change that the digest misses, as in a function that the key function calls, applies when a run is granted.
         """
-        keys = ""
-        if self.key is not None:
-            code = getattr(self.key, "__code__", None)
-            texts = [text for text in code.co_consts if isinstance(text, str)] if code else []
-            keys = _digest([code.co_varnames, code.co_names, texts] if code else type(self.key).__name__)
-        return f"{keys}/{_digest(self._labels(workflow, ''))}"
+        keys: object = type(self.key).__name__
+        if code := getattr(self.key, "__code__", None):
+            keys = [code.co_varnames, code.co_names, [one for one in code.co_consts if isinstance(one, str | int)]]
+        return hashlib.sha256(ascii([self._labels(workflow, ""), keys]).encode()).hexdigest()[:16]
 
     def _key_of(self, function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
         """Return the key for the arguments of a workflow's function, as JSON, which is the same in every process."""
@@ -98,15 +97,6 @@ class Limit:
         bound.apply_defaults()
         named = dict([*bound.arguments.items()][1:]) | bound.kwargs
         return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[0].decode()[1:-1]
-
-
-def _digest(value: object) -> str:
-    return hashlib.sha256(ascii(value).encode()).hexdigest()[:12]
-
-
-def has_same_keys(old: str, new: str) -> bool:
-    """Report whether a new definition has no key function, or that of an old definition."""
-    return new.partition("/")[0] in ("", old.partition("/")[0])
 
 
 def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf) -> dict[str, str]:
@@ -119,9 +109,11 @@ def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: fl
         return labels
     if DEFINED in state:
         labels[DEFINITION] = state[DEFINED]
-    if RATE in labels and "waits" not in state and abs(wake - state.get(RATE_WAIT, 0)) < 0.1:
+    if "cancelled" in state:
+        labels.pop(RATE, None)
+    elif RATE in labels and "waits" not in state and math.isclose(wake, state.get(RATE_WAIT, QUEUED), rel_tol=0, abs_tol=0.1):
         labels["wake"] = "0"
-    elif "starts" in state and not is_retried:
+    elif "starts" in state and not is_retried and state.get(RATE_WAIT) != QUEUED:
         labels.pop(RATE, None)
     return labels
 

@@ -15,18 +15,19 @@ from concurrent.futures import Future
 from .. import _state
 from .._batch import SaveBatcher
 from .._engine.journal import CHANGED
-from .._queue import CONCURRENCY, LIMIT, LISTEN, RATE, Claimer, Grant, checked_grace, postpone
+from .._queue import LISTEN, Claimer, Grant, checked_grace, postpone
 from ..calls import in_thread
 from ..client import Hawser
 from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import TTL, now
 from ..version import FINISHED
+from .admission import admit
 from .capacity import Capacity, Job
 from .claim import log
 from .control import cancel_children
 from .execution import Execution
 from .futures import fire
-from .journal import CANCELLED, OPEN, PREFIX, STATUS, TAGS, WAITING, Journal, limit_labels, values_of, wake_of
+from .journal import CANCELLED, OPEN, PREFIX, STATUS, TAGS, WAITING, Journal, values_of, wake_of
 from .loops import run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters
@@ -218,7 +219,7 @@ class Worker:
         workflow = (same or found)[0]
         if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
             return _backoff(grant)
-        if _is_within_limit(grant, journal, workflow):
+        if admit(grant, journal, job.workflow._limit_of(journal.about, strict=False)):
             self._execute(job, journal, workflow)
         return 0
 
@@ -268,25 +269,6 @@ def _backoff(grant: Grant) -> float:
 def _has_stopped_for_file(journal: Journal) -> bool:
     """Report whether a worker of 0.1.0 has stopped a run because the program's file had changed. Such a run is checked again."""
     return journal.is_old and "starts" not in journal.about and any(text.startswith(CHANGED) for text in journal.questions)
-
-
-def _is_within_limit(grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
-    """Report whether the cluster has granted a run under its workflow's limit. Otherwise save the labels, and queue it again.
-
-    The starter may have had no limit or another one, and 0.2.0 drops the labels. Workers with different limits
-    accept each other's labels, or they would pass the run back and forth.
-    """
-    about = journal.about
-    granted = {name: value for name, value in grant.version.labels.items() if name in (LIMIT, CONCURRENCY, RATE)}
-    is_accepted = about.pop("limit_by_worker", False) and granted == limit_labels(about)
-    about.pop("limit", None)
-    if limit := workflow._limit_of(about, strict=False):
-        about["limit"] = limit
-        if not is_accepted and granted != limit_labels(about):
-            about["limit_by_worker"] = True
-            journal.save(OPEN)
-            return False
-    return True
 
 
 def _release(execution: Execution) -> None:

@@ -22,7 +22,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast
 from .. import _state
 from .._clock import POLL
 from .._names import program_of
-from .._queue import LISTEN
+from .._queue import LISTEN, NO_LIMIT, Grant
 from .._values import Values
 from .._waits import block
 from ..agent import Agent, Owned
@@ -33,6 +33,7 @@ from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from ..hold import TTL
 from ..version import Version
 from . import functions
+from .admission import admit
 from .aio import AnyHawser, sync_client
 from .claim import log
 from .control import propagate_cancellation, save_if_unowned
@@ -59,9 +60,10 @@ from .journal import (
     values_of,
     wake_of,
 )
-from .limit import Limit
+from .limit import DEFINED, Limit, limit_labels
 from .loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
 from .policy import PAUSE
+from .queued import ChildClaims, await_message
 from .resume import resume
 from .run import AsyncRun, Run
 from .series import EPOCH, Series
@@ -115,6 +117,7 @@ class WorkflowFunction(Generic[P, R]):
         functions.declared.add(self.full_name)
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
+        self._limit_definition = self._limit._definition(self.full_name) if self._limit else NO_LIMIT
 
     @overload
     def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> RunHandle[R]: ...
@@ -150,8 +153,8 @@ class WorkflowFunction(Generic[P, R]):
         bound = inspect.signature(self._function).bind(None, *args, **kwargs)
         return bound.args[1:], dict(sorted(bound.kwargs.items()))
 
-    def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, str]:
-        """Return the labels of the limit for a run's input. Unless ``strict``, runs whose key cannot be computed share one key."""
+    def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, Any]:
+        """Return the fields of the limit for a run's input. Unless ``strict``, runs whose key cannot be computed share one key."""
         if not self._limit:
             return {}
         try:
@@ -161,7 +164,7 @@ class WorkflowFunction(Generic[P, R]):
                 raise
             log.warning("the limit key of workflow %r has failed, so the run counts as one without a key: %r", self.name, error)
             key = ""
-        return self._limit._labels(self.full_name, key)
+        return {"limit": self._limit._labels(self.full_name, key), DEFINED: self._limit_definition}
 
     def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any], parent: Mapping[str, Any] | None = None) -> Any:
         """Save the first version of a run. If the agent has a state, return that instead."""
@@ -178,9 +181,8 @@ class WorkflowFunction(Generic[P, R]):
         labels = labels_of(self._tagged_name, OPEN)
         try:
             self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
-            if self._limit:
-                state["limit"] = self._limit_of(state)
-                labels |= state["limit"]
+            state |= self._limit_of(state)
+            labels |= limit_labels(state)
         except Exception:  # these checks do not apply to a run that exists
             if (found := agent.load(default=None)) is None:
                 raise
@@ -271,6 +273,7 @@ class WorkflowFunction(Generic[P, R]):
         If another process has the run, the call waits and takes over when that process dies. While the run
         waits for a person or a time, so does the call. A run that had failed is retried, except that a step
         with ``once`` is not repeated. The run's children are executed in this process too, unless a worker takes them.
+        The children wait for their :class:`durable.Limit`, but the run itself does not.
 
         Args:
             id: The id of the run, as for :meth:`durable.WorkflowFunction.start`.
@@ -278,7 +281,7 @@ class WorkflowFunction(Generic[P, R]):
             hawser: The client; by default one for ``$HAWSER_URL``.
             ttl: Seconds after which this process loses the run if it dies.
             skip_time: For tests: sleeps and the pauses of retries end at once, in their order, and a
-                question with a timeout gets its default.
+                question with a timeout gets its default. Children do not wait for their limits.
             **kwargs: The keyword arguments of the workflow.
 
         Returns:
@@ -322,26 +325,34 @@ class WorkflowFunction(Generic[P, R]):
         return await await_thread(lambda stop: self._execute(agent_of(id, client), ttl, skip_time, runner, stop))
 
     def _execute(
-        self, agent: Agent, ttl: float, skip_time: bool, runner: LoopRunner | None = None, stop: Future[None] | None = None
+        self,
+        agent: Agent,
+        ttl: float,
+        skip_time: bool,
+        runner: LoopRunner | None = None,
+        stop: Future[None] | None = None,
+        queue: ChildClaims | None = None,
     ) -> Any:
         """Continue a run whenever it is due, until it ends, and execute its children on other threads.
 
-        Raise Stopped when ``stop`` is done.
+        Raise Stopped when ``stop`` is done. A child with a limit is claimed from ``queue``.
         """
         executions, clock = 0, Clock(agent._db._clock, skips=skip_time)
         ended: Future[None] = Future()
         children: dict[str, Future[Any]] = {}
+        claims = None if skip_time else ChildClaims(ttl, ended)
+        gives_way = bool(self._limit and self._limit.concurrency) and not skip_time
 
         def run_child(workflow: AnyWorkflow, child: str) -> None:
             if child not in children or children[child].done():
                 execute = functools.partial(workflow._execute, agent_of(child, agent._db), ttl, skip_time)
-                children[child] = contextvars.Context().run(in_thread, execute, runner, ended)
+                children[child] = contextvars.Context().run(in_thread, execute, runner, ended, claims if workflow._limit else None)
 
         def on_begin(execution: Execution) -> None:
             nonlocal executions
             executions += 1
             execution.clock, execution.draining = clock, stop or execution.draining
-            execution.run_child = run_child
+            execution.run_child, execution.journal.claim.gives_way = run_child, gives_way
 
         def remaining(version: Version, _: str) -> float:
             is_due = version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels  # it waits in this process
@@ -353,15 +364,20 @@ class WorkflowFunction(Generic[P, R]):
             while not (stop and stop.done()):
                 before = executions
                 try:
+                    if gives_way and executions:
+                        await_message(agent, clock, stop)
                     if not is_first:
                         block(wait_for(agent, remaining, stop))
                     with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
                         try:
-                            own = stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
+                            grant = queue.claim(agent, self._limit_definition) if queue else None
+                            own = grant.own if grant else stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
                         except Busy:
                             continue
+                        if grant:
+                            stack.callback(grant.release)
                         is_first = False
-                        return self._continue(own, on_begin, runner, retry=not executions)
+                        return self._continue(own, on_begin, runner, retry=not (executions or queue), grant=grant)
                 except HawserError as error:
                     if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
                         raise
@@ -399,9 +415,12 @@ class WorkflowFunction(Generic[P, R]):
         runner: LoopRunner | None = None,
         *,
         retry: bool = False,
+        grant: Grant | None = None,
     ) -> Any:
         """Execute the rest of a run that this process owns, and return the result."""
         with contextlib.closing((journal := Journal(own)).claim):
+            if grant and not admit(grant, journal, self._limit_of(journal.about, strict=False)):
+                raise Stopped
             self._resume(journal, on_begin, runner, retry=retry)
         if "cancelled" in journal.about:
             raise RunCancelled.of(journal.id, journal.about)

@@ -24,6 +24,7 @@ SHORT_TTL, LONG_TTL = 2.0, 30.0  # seconds; only the plans that take claims from
 REST = 3.0  # the max seconds to wait for unexpected calls; a shorter wait only makes the checks more lenient
 PROTECTION = 25.0  # seconds after a restore in which the calls in progress surely keep their slots
 RECONNECT = 30.0  # seconds for which a worker may back off after an outage
+IN_USE = 2  # seconds of the node's clock for which a limit counts as deployed after its last worker has gone
 MAX_ROUNDS = 30  # in which the remaining runs finish after the last event
 
 
@@ -87,6 +88,7 @@ class Operator:
             self.stage.until(self._stalled, self.extra)
             self.is_at_rest = self._await_rest()
             with self.stage.lock:
+                before = reference.in_force
                 if self.is_at_rest:
                     reference.in_force = [host.version for host in reference.hosts if host.is_active]
                     reference.earliest, held = reference.now, reference.held()
@@ -94,7 +96,9 @@ class Operator:
                         run.inside = run.inside if run in held else None
                 if any(version != reference.in_force[0] for version in reference.in_force) or self._paused():
                     reference.doubted = reference.now
-            if not self._stalled():
+            if any(version not in reference.in_force for version in before):
+                self.stage.node.advance(IN_USE)
+            elif not self._stalled():
                 break
         with self.stage.lock:
             reference.check_turns()
@@ -119,9 +123,12 @@ class Operator:
             with self.stage.lock:
                 scripts = [run for run in reference.runs.values() if run.has_script and run.phase is Phase.JOINING]
                 expected = len({call.run for call in reference.calls if not call.run.is_cancelled}) + len(scripts)
+                markers = {f"runs/{call.run.id}/.running" for call in reference.calls if call.run.is_cancelled}
                 has_thread = reference.has_free_thread()
                 is_exact = not (reference.is_restored or self._paused() or any(call.is_lapsed for call in reference.calls))
                 is_exact &= not any(host.is_active and not host.threads for host in reference.hosts)
+            if markers:  # they keep the slots of cancelled steps
+                expected += sum(one.name in markers and bool(one.owner and one.version) for one in self.stage.hawser.agents("runs"))
             queues = self.stage.hawser.call("GET", "queues", query={"prefix": "runs"}).json()["queues"]
             if sum(queue["running"] for queue in queues) <= expected and not (has_thread and any(q["due"] for q in queues)):
                 return is_exact
@@ -186,7 +193,6 @@ class Operator:
         if number not in self.modules:
             self.modules[number] = runpy.run_path(str(self.stage.folder / f"v{number}" / "app.py"), run_name="app")
         with self.stage.lock:
-            self.reference.use(self.versions[number])
             runs = [self._add(event) for _ in range(event.get("count", 1))]
             self._note("start", f"{' '.join(run.name for run in runs)} of {event['workflow']} with v{number}")
         for run in runs:
@@ -260,7 +266,6 @@ class Operator:
         process = self.stage.python(name, *arguments, cwd=f"v{self.current}", env={"HAWSER_INSTANCE": name})
         self.reference.hosts.append(Host(name, process, version, threads))
         self.reference.in_force.append(version)
-        self.reference.use(version)
         return self.reference.hosts[-1]
 
     def deploy(self, event: Event) -> None:

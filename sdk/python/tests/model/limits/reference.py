@@ -114,16 +114,10 @@ class Reference:
         self.doubted = -math.inf  # the last time at which any rate may have granted a start that led to no call
         self.is_restored = False  # a restore holds back the runs that have a limit
         self._order = itertools.count()
-        self._used: dict[str, set[Limit]] = collections.defaultdict(set)  # by starters and hosts, for each id of a limit
         self._spent: dict[Key, int] = {}  # the last possible start
         self._started: dict[Key, tuple[int, int]] = {}  # the last sure start, and the interval at that time
         self._grants: list[Run] = []  # since the last check of the turns
         self._passed: dict[tuple[str, Key], collections.Counter[Key]] = {}  # for each workflow and key that waits for a thread
-
-    def use(self, version: Version) -> None:
-        """Record that a version starts or executes runs."""
-        for id_, limit in version.items():
-            self._used[id_].add(limit)
 
     def add(self, name: str, workflow: str, tenant: str, **fields: Any) -> Run:
         return self.runs.setdefault(name, Run(name, self.workflows[workflow], tenant, next(self._order), **fields))
@@ -248,12 +242,9 @@ class Reference:
 
         if all(limit.concurrency and len(rivals(limit)) >= limit.concurrency for limit in limits):
             limit = call.host.version[run.workflow["limit"]]
-            others, facts = rivals(limit), self._facts_of_start(call, limits)
-            facts += ["cancelled-step"] if any(other.run.is_cancelled for other in others) else []
-            facts += ["script-child"] if any(not other.host.threads and other.run.parent for other in others) else []
-            names = ", ".join(other.run.name + " (cancelled)" * other.run.is_cancelled for other in others)
+            names = ", ".join(other.run.name + " (cancelled)" * other.run.is_cancelled for other in rivals(limit))
             message = f"run {run.name} began a call under {limit}, while calls of {names} were in progress"
-            raise Violation(Invariant.LIMITS, "concurrency", message, facts)
+            raise Violation(Invariant.LIMITS, "concurrency", message)
 
     def _check_rate(self, call: Call, limits: set[Limit]) -> None:
         run = call.run
@@ -266,13 +257,9 @@ class Reference:
             limit = call.host.version[run.workflow["limit"]]
             message = f"run {run.name} began a call ({run.charge}) under {limit} at hour {self.now}, "
             message += f"after a start at hour {self._started[run.key(limit)][0]}"
-            raise Violation(Invariant.LIMITS, "rate", message, [run.charge, *self._facts_of_start(call, limits)])
-        if len(keys := {run.key(limit) for limit in limits}) == 1 and run.charge == "start":
+            raise Violation(Invariant.LIMITS, "rate", message)
+        if len(keys := {run.key(limit) for limit in limits}) == 1:
             self._started[keys.pop()] = self.earliest, min(limit.hours or 0 for limit in limits)
-
-    def _facts_of_start(self, call: Call, limits: set[Limit]) -> list[str]:
-        facts = [] if call.host.threads else ["script-child"]
-        return facts + (["limit-changed"] if self._used[call.run.workflow["limit"]] - limits else [])
 
     def stalled(self) -> Violation | None:
         """Return the violation that remains if nothing more happens: a run that is owed a start or its next state."""
@@ -285,7 +272,7 @@ class Reference:
                 limits = " or ".join(sorted(map(str, self.limits_of(run))))
                 expected = f"the state {run.goal!r}" if run.goal else f"step {run.step}"
                 message = f"run {run.name} has not reached {expected} at hour {self.now}, although {limits} allows it"
-                return Violation(Invariant.PROGRESS, "start", message, [] if is_continuing else self._facts_of_stall(run))
+                return Violation(Invariant.PROGRESS, "start", message)
         return None
 
     def _due(self) -> list[Run]:
@@ -309,18 +296,6 @@ class Reference:
     def _waits_for_rate(self, run: Run, limit: Limit) -> bool:
         last = max(self._spent.get(run.key(limit), -math.inf), self.doubted)
         return bool(run.charge and limit.hours) and self.now < last + (limit.hours or 0)
-
-    def _facts_of_stall(self, run: Run) -> list[str]:
-        limits, facts = self.limits_of(run), set()
-        for old in self._used[run.workflow["limit"]] - (limits if len(limits) == 1 else set()):
-            if old.hours and any(old.hours > (limit.hours or 0) for limit in limits):
-                facts |= {"rate-raised", "old-rate-spent" if run.key(old) in self._spent else "old-rate-unspent"}
-            facts |= {"limit-with-rate-changed"} if old.hours or any(limit.hours for limit in limits) else set()
-            facts |= {"old-concurrency-full"} if self._is_full(run, old) else set()
-        for limit, other in itertools.product(limits, self._due()):
-            if limit.concurrency and not run.charge and other.key(limit) == run.key(limit) and self._waits_for_rate(other, limit):
-                facts.add("continues-behind-a-start")
-        return sorted(facts)
 
     def check_turns(self) -> None:
         """Count the grants that have passed the keys which waited for a thread. Call it when no start is owed."""
