@@ -15,10 +15,12 @@ import time
 
 import pytest
 from outside import command, output, python, working
+from runs import idle_in
 from wait import until
 
 from hawserdb import durable
 from hawserdb.durable import blocks, monitor, shared_loop
+from hawserdb.durable.loops import is_held_back
 
 
 @pytest.fixture(autouse=True)
@@ -344,3 +346,23 @@ def test_a_run_that_cancels_all_tasks_does_not_fail_another(db):
         until(lambda: attempts)
         tidy.start("tidy")
         assert handle.result(timeout=120) == "answer"
+
+
+def test_a_worker_takes_no_async_runs_while_its_loop_is_blocked(db):
+    unblocked = threading.Event()
+
+    @durable.workflow
+    async def job(run, blocks):
+        return not blocks or unblocked.wait(120)
+
+    plain = durable.workflow(lambda run: "done")
+    with working(db, job, plain):
+        try:
+            job.start("blocks", True)
+            until(is_held_back)
+            job.start("waits", False)
+            assert plain.start("plain").result(timeout=120) == "done"
+            idle_in("waits", "open")
+        finally:
+            unblocked.set()
+        assert job.result("waits", timeout=120)

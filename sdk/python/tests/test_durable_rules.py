@@ -31,6 +31,11 @@ class Account:
     async def balance(self):
         return note(self.name)
 """
+FIRST = """
+async def first(*waits):
+    done, _ = await asyncio.wait([*map(asyncio.ensure_future, waits)], return_when=asyncio.FIRST_COMPLETED)
+    return done.pop().result()
+"""
 
 calls = []
 
@@ -273,8 +278,7 @@ def test_a_question_is_withdrawn_and_keeps_its_deadline(program):
     ],
 )
 def test_a_message_before_the_deadline_wins_after_an_outage(program, wait):
-    first = "async def first(*waits):\n  done, _ = await asyncio.wait([*map(asyncio.ensure_future, waits)], return_when='FIRST_COMPLETED')"
-    assert program.deploy(f"return {wait}", top=f"{first}\n  return done.pop().result()") == "sleeping"
+    assert program.deploy(f"return {wait}", top=FIRST) == "sleeping"
     durable.send("a", "in time")
     assert program.go(days=2) == "in time"
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import inspect
 import math
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -21,6 +22,7 @@ from ..hold import now
 from .claim import Claim
 from .execution import Execution
 from .journal import PREFIX
+from .loops import is_held_back
 from .workflow import AnyWorkflow
 
 MAX_PARKED = 500  # runs of one workflow that wait inside a step for other runs; each has several threads
@@ -47,9 +49,20 @@ class Job:
 class Capacity:
     """The jobs of a worker."""
 
-    def __init__(self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, on_new_topics: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        hawser: Hawser,
+        workflows: Sequence[AnyWorkflow],
+        threads: int,
+        on_new_topics: Callable[[], None],
+        *,
+        loop_per_run: bool = False,
+    ) -> None:
         self._hawser, self._threads, self._on_new_topics = hawser, threads, on_new_topics
         self._by_topic = {name: one for one in reversed(workflows) for name in sorted(one._names)}  # the first with each name
+        is_async = {one for one in workflows if inspect.iscoroutinefunction(one._function)}
+        self.on_shared_loop = {one for one in is_async if not (loop_per_run or one._loop_per_run)}
+        """The workflows that get no further runs while the shared loop is blocked."""
         self._changed = threading.Condition()  # guards all below
         self._jobs: set[Job] = set()
         self._other_waits = 0  # on threads that belong to no known job
@@ -108,6 +121,11 @@ class Capacity:
                 self._other_waits += change
             self._notify()
 
+    def refresh(self) -> None:
+        """Record that a block of the shared loop has begun or ended."""
+        with self._changed:
+            self._notify()
+
     def close(self) -> None:
         """Take no more jobs."""
         with self._changed:
@@ -148,7 +166,8 @@ class Capacity:
         """Return the workflows of which the worker may take more runs, each with their number."""
         running, workflows = collections.Counter(job.workflow for job in self._jobs), self._by_topic.values()
         room = {one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one] for one in workflows}
-        return {one: int(count) for one, count in room.items() if count > 0}
+        blocked = self.on_shared_loop if self.on_shared_loop and is_held_back() else ()
+        return {one: int(count) for one, count in room.items() if count > 0 and one not in blocked}
 
     def _notify(self) -> None:
         self._changed.notify_all()

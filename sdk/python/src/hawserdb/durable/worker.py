@@ -22,13 +22,14 @@ from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import TTL, now
 from ..version import FINISHED
 from .admission import admit
+from .blocks import block_listeners
 from .capacity import Capacity, Job
 from .claim import log
 from .control import cancel_children
 from .execution import Execution
 from .futures import fire
 from .journal import CANCELLED, OPEN, PREFIX, STATUS, TAGS, WAITING, Journal, values_of, wake_of
-from .loops import run_on_new_loop
+from .loops import is_held_back, run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters
 from .presence import Presence
@@ -65,7 +66,7 @@ class Worker:
         self._hawser, self._workflows = hawser, list(workflows.values())
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
-        self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt)
+        self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt, loop_per_run=loop_per_run)
         self._batcher = SaveBatcher(hawser)
         self._clock, self._created_at = hawser._clock, now()
         self._started_at = math.inf  # the cluster's time at which the worker started; known after the first claim call
@@ -83,6 +84,7 @@ class Worker:
     def run(self) -> None:
         """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
         worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
+        block_listeners.add(self._capacity.refresh)
         maintenance, claims = in_thread(self._maintain), in_thread(self._claim)
         claims.add_done_callback(lambda _: self.stop())
         try:
@@ -90,6 +92,7 @@ class Worker:
         finally:
             self.stop()
             worker_counters.discard(count_waits)
+            block_listeners.discard(self._capacity.refresh)
             if not self._capacity.join(self._deadline):
                 self.has_left_threads = True
                 for job in self._capacity.jobs():
@@ -203,6 +206,8 @@ class Worker:
         """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
         if any(other.name == job.name and other.claim and not other.claim.over.done() for other in self._capacity.jobs()):
             return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
+        if job.workflow in self._capacity.on_shared_loop and is_held_back(job.name.removeprefix(PREFIX)):
+            return PAUSE  # the code that blocks the loop waits for other runs, so the worker takes only those
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
         job.claim, grant.own._batcher = journal.claim, self._batcher
