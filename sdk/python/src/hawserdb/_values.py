@@ -123,6 +123,8 @@ class Values:
 
     def unpack(self, name: str, packed: Mapping[str, Any], *, strict: bool = True) -> Any:
         """Return a new copy of a packed value. A part that cannot be restored raises Invalid, or stays JSON if not ``strict``."""
+        if type(packed[name]) in SCALARS and f"{name}_types" not in packed:
+            return packed[name]
         return _Reader(self._classes, strict=strict).unpack(name, packed)
 
     def check_restorable(self, name: str, packed: Mapping[str, Any]) -> None:
@@ -173,6 +175,8 @@ class Values:
 
     def _encode(self, arg: Any) -> tuple[Any, bytes, bytes]:
         """Return an argument's JSON data, its bytes in a digest, and the bytes for the state of its subclass instances."""
+        if type(arg) in SCALARS and self._edit is _unedited and not self._as_json and _is_plain(arg):
+            return arg, _sorted_json(arg).encode(), b""
         try:
             if self._as_json:
                 encoded, content_type = _state.encode(arg)
@@ -247,6 +251,8 @@ class _Writer:
 
     def write(self, value: Any, path: Path, exact: bool) -> Any:
         """Return the JSON of a value, and add its types. A tuple becomes a list, unless it is part of an ``exact`` value."""
+        if type(value) in SCALARS and self.edit is _unedited and not self.depth and _is_plain(value):
+            return value
         name = str(path[-1]) if path else ""
         value = self.edit(name, value)
         if not self.keep_subclasses or (not self.depth and type(value) in SCALARS):

@@ -139,6 +139,7 @@ class Execution:
         # by id: each error, and the steps that raised it with the number of steps that had been reached
         self._raised: dict[int, tuple[BaseException, dict[str, int]]] = {}
         self.attempts: set[Attempt] = set()
+        self._claim_due = math.inf
         self.stay = Stay()
         self._pauses = Pauses()
         self._idle = -1, 0.0  # the transitions at the last check at which all steps were pausing, and when that was first seen
@@ -402,7 +403,11 @@ class Execution:
 
     def limit_claim(self) -> None:
         """Make the claim expire if an attempt hangs with the interpreter lock. The caller holds the lock."""
-        self.journal.claim.limit(min((attempt.due for attempt in self.attempts), default=self.now() + LIMIT) + self.lag())
+        moment = self.now()
+        due = min((attempt.due for attempt in self.attempts), default=moment + LIMIT) + self.lag()
+        if not 0 <= due - self._claim_due < (due - moment) / 1000:  # most short steps need no new limit
+            self._claim_due = due
+            self.journal.claim.limit(due)
 
     def abandon(self, status: str) -> None:
         """Give up the run, although the workflow or a step is still running. That does not count as a crash."""

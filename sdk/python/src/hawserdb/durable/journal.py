@@ -415,6 +415,8 @@ class Journal:
 
     def _encode_last(self) -> bytes:
         fields = {name: value for name, value in self.about.copy().items() if name not in STABLE}
+        if len(fields) == 1 and "starts" in fields and not self._changed_children:  # the usual case, twice per step
+            return b'{"starts":%d}' % fields["starts"]
         return encode(fields | {"children": self._changed_children} if "children" in fields or self._changed_children else fields)
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
