@@ -19,7 +19,7 @@ from langchain_core.messages import AIMessage, RemoveMessage
 from langgraph.channels.delta import DeltaChannel
 from langgraph.channels.transcript import TranscriptChannel
 from langgraph.func import entrypoint, task
-from langgraph.graph import START, StateGraph, add_messages
+from langgraph.graph import START, MessagesState, StateGraph, add_messages
 from langgraph.types import Command, interrupt
 from streamed import LIMIT, read, trace
 from streaming import Scripted
@@ -152,6 +152,18 @@ def test_keeps_the_preview_of_a_subgraph_that_waits(saver):
     assert (page(saver), saver.agent("t").show().version.labels["status"]) == (["I will pay...."], "waiting")
     graph.invoke(Command(resume="yes"), at())
     assert chunks(saver) == page(saver) == ["I will pay."]
+
+
+def test_shows_the_answer_beside_a_question_until_a_deploy_removes_its_node(saver):
+    def deploy(name):
+        builder = StateGraph(MessagesState).add_node("ask", lambda _: [interrupt("Sure?"), interrupt("Really?")])
+        builder.add_node(name, lambda _: {"messages": [("ai", "a")]})
+        return builder.add_edge(START, "ask").add_edge(START, name).compile(saver)
+
+    deploy("old").invoke(QUESTION, at())
+    assert page(saver) == ["a"]
+    deploy("new").invoke(Command(resume="yes"), at())
+    assert page(saver) == answers(deploy("new")) == []
 
 
 def die_after_the_last_save(url, prefix):

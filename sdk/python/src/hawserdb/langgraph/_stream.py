@@ -9,6 +9,7 @@ import functools
 import math
 import threading
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
@@ -26,7 +27,7 @@ from ._reconcile import LINGER, NamedText, Reconciler
 from ._shown import digest_of
 from ._status import DONE, LEASE, STATUS, WAITING
 from ._thread import CheckpointLog
-from .caller import Loop
+from .caller import NULL_TASK, Loop, tasks_after
 from .record import Record
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ class GraphStream(BaseCallbackHandler):
     ignore_llm = ignore_chat_model = ignore_agent = ignore_retriever = ignore_custom_event = True
 
     def __init__(self, run: Run, log: CheckpointLog, loop: Loop, reconciler: Reconciler) -> None:
-        self._run, self._log, self._reconciler = run, log, reconciler
+        self._run, self._log, self._reconciler, self._loop = run, log, reconciler, loop.ref
         self._has_input = loop.input is not None
         self._is_resumed = loop.input is None or isinstance(loop.input, Command)
         self._writer = StreamWriter(self._agent, LINGER)
@@ -174,6 +175,10 @@ class GraphStream(BaseCallbackHandler):
     def _show_last(self, record: Record) -> bool:
         """Show the newest checkpoint. If another writer has saved it, only repair the effects of this run's late events."""
         is_own = not self._run.is_superseded and (record.id == self._first or record.request == self._run.stored)
+        if tasks := tasks_after(self._loop(), record.id):  # LangGraph ignores the writes of a node that a deploy has removed
+            record = replace(
+                record, writes=tuple(write for write in record.writes if write.task in tasks or write.task == NULL_TASK)
+            )
         previews: float = bool(record.writes or (is_own and self._is_paused))
         if not is_own and self._has_successor():
             previews = math.inf

@@ -191,10 +191,10 @@ class Progress:
         """The step after which the graph exceeds its recursion limit."""
         return getattr(self.ref(), "stop", 0)
 
-    def tasks(self, id: str) -> set[str] | None:  # noqa: A002
-        """Return the ids of the tasks that follow a checkpoint, or None if the graph is at another checkpoint."""
-        loop = self.ref()
-        return set(getattr(loop, "tasks", ())) if loop and loop.checkpoint["id"] == id else None
+
+def tasks_after(loop: Any, id: str) -> set[str] | None:  # noqa: A002
+    """Return the ids of the tasks that follow a checkpoint, or None if LangGraph's loop is not at that checkpoint."""
+    return set(getattr(loop, "tasks", ())) if getattr(loop, "checkpoint", {}).get("id") == id else None
 
 
 def starting_run() -> Loop | None:

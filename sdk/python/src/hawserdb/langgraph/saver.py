@@ -56,7 +56,7 @@ from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
-from .caller import Loop, is_walking, read, starting_run, updated_channels
+from .caller import Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun
@@ -407,8 +407,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 log.status.on_change(run)
                 if run and run.continues(id, task_id):
                     after = replace(after, request=run.stored)
-                if scope and id >= log.newest and log.status.active():  # noqa: SIM102
-                    if scope.run.is_waiting(after, task_id, [channel for channel, _ in writes], scope.progress.tasks(id)):
+                if scope and id >= log.newest and log.status.active():
+                    tasks = tasks_after(scope.progress.ref(), id)
+                    if scope.run.is_waiting(after, task_id, [channel for channel, _ in writes], tasks):
                         log.status.stop(id, {STATUS: WAITING})
             return record if after == before else after
 

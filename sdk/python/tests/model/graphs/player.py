@@ -59,6 +59,7 @@ class Player:
         self._last: dict[str, Part] = {}  # the last request of each thread since the last deploy
         self._rebuilds_context = "takeover" in plan and "store_context" not in plan
         self._retired: set[str] = set()  # the threads that the reference cannot follow
+        self._cut_short: set[str] = set()  # the threads with a run that has crashed or yielded
         self._unchecked = collections.defaultdict[str, set[str]](set)  # the facts of each thread since its stream was checked
         # The current event:
         self._request: Part = {"number": 0}
@@ -272,12 +273,10 @@ class Player:
         else:
             compare(request, expected, actual, self._facts)
         self._unchecked[thread] |= self._facts | {fact for fact, causes in STREAM_FACTS.items() if causes & self._facts}
+        if "cut-short" in self._unchecked[thread]:
+            self._cut_short.add(thread)
         # After a crash, a run that fails still withholds the answers that the crashed run has not sent.
-        if (
-            "stream" in self._plan
-            and thread in self._agents
-            and not (actual.view.failed and "cut-short" in self._unchecked[thread])
-        ):
+        if "stream" in self._plan and thread in self._agents and not (actual.view.failed and thread in self._cut_short):
             readers.check(self._saver, request["thread"], self._agents[thread], actual.view, self._unchecked.pop(thread))
             stage.count("stream checked")
 
