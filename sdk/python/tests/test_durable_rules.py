@@ -291,6 +291,15 @@ def test_a_receive_does_not_stop_a_task_that_waits_outside_of_steps(program, wai
     assert (program.deploy(*lines, top="import time"), calls) == ("sleeping", ["mail"])
 
 
+@pytest.mark.parametrize(
+    "wait", ["first(run.sleep(DAY), run.call(page))", "asyncio.wait_for((await run.spawn(page)).result(), DAY)"]
+)
+def test_a_child_that_ended_before_the_deadline_wins_after_an_outage(program, db, wait):
+    program.deploy(f"return await {wait}", top=f"{FIRST}@durable.workflow\ndef page(run):\n    return 'in time'")
+    advance(db, sys.modules["ruled"].page, max(run.id for run in durable.list("a")))
+    assert program.go(days=2) == "in time"
+
+
 def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
     program.deploy("await run.receive()", "await run.step('close', durable.send, 'a', 'in the inbox')")
     durable.send("a", "read")

@@ -92,7 +92,7 @@ class StartChild(Command):
 
 @dataclass(slots=True)
 class AwaitChild(Command):
-    """Wait for the child. Reply: Ended, or Done after a cancellation."""
+    """Wait for a notice from the child or a cancellation. Reply: Ended if the child has ended, or else Done."""
 
 
 @dataclass(slots=True)

@@ -57,6 +57,7 @@ class Operation:
     is_timed: bool = False
     deadline: Deadline | None = None
     default: Record | None = None  # the outcome of a receive after its deadline
+    child: str = ""  # the id of a child that an earlier operation has started
     line: str = ""  # a digest of the source line of a sleep, for format 3
     previous: str = ""  # the key of the last operation or question in the caller's branch
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling

@@ -210,7 +210,9 @@ def _await_earlier_waits(step: Step) -> Flow[None]:
 
 def _child(step: Step) -> Flow[None]:
     """Save the child's id before the child starts, so that every replay starts the same run."""
-    record = step.record
+    record, agenda = step.record, step.scope.agenda
+    if step.scope.journal.about.get("children", {}).get(step.op.child or record.get("child")) and not step.is_cancelled:
+        agenda.set(step, -math.inf)  # the child has sent a notice while no worker had the run, so it precedes overdue timers
     reply = yield commands.NameChild(record)
     if not isinstance(reply, Ended):
         step.base |= reply.fields
@@ -220,7 +222,8 @@ def _child(step: Step) -> Flow[None]:
             step.base["started"] = True
             if "started" not in step.record:
                 step.scope.journal.put(step.key, {**(step.record or step.base), "started": True})
-            reply = yield commands.AwaitChild()
+            while not (step.is_cancelled or isinstance(reply := (yield commands.AwaitChild()), Ended)):
+                agenda.remove(step)
     if step.is_cancelled:
         yield commands.CancelChild()
         yield _save(step, step.record or step.base)

@@ -116,6 +116,7 @@ class Step:
             is_timed=bool(self.policy.timeout),
             deadline=call.deadline,
             default=call.default,
+            child=call.child.source if call.child else "",
             line=functions.line_of_caller() if call.kind is Kind.SLEEP and run_format == 3 else "",
             previous=previous.get() or "",
             handles=execution.handled(),
@@ -233,11 +234,10 @@ class Step:
             case commands.StartChild():
                 await self._ask_cluster(child.begin)
             case commands.AwaitChild():
-                while not self._is_cancelled:
-                    await self._pause(math.inf, child)
-                    await self._ask_cluster(child.poll)
-                    if not self._is_cancelled and (result := child.take()):
-                        return events.Ended(dict(result))
+                await self._pause(math.inf, child)
+                await self._ask_cluster(child.poll)
+                if not self._is_cancelled and (result := child.take()):
+                    return events.Ended(dict(result))
         return None
 
     def _blocks_other_branches(self) -> bool:
