@@ -113,6 +113,7 @@ test("the page keeps parallel steps apart while one node freezes and another die
   process.kill(pid(), "SIGKILL");
   await write("light.", "longer.");
   await shows("<b>Ropes are light.", "Chains last longer.");
+  await page.close(); // otherwise the backend retries a request to the stopped cluster until its timeout
 });
 
 test("the page continues after a folder's restart, also if its backend is down for a while", async (t) => {
@@ -147,6 +148,7 @@ test("the page waits for a node that has too many readers", async (t) => {
   await shows();
   others.abort();
   await shows("Hello");
+  await page.close(); // otherwise the backend retries a request to the stopped cluster until its timeout
 });
 
 test("the page renews an expired URL, starts over after a restore, and reports a refusal", async (t) => {
