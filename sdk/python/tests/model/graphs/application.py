@@ -128,12 +128,12 @@ class Application:
         body = {"version": agent.show().head, "answer": self._input(request).resume}
         self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
         with contextlib.closing(self._saver.answered()) as configs:
-            config = next(each for each in configs if each["configurable"]["thread_id"] == request["thread"])
+            config = next(each for each in configs if str(each["configurable"]["thread_id"]) == str(request["thread"]))
         self.invoke(None, config, **self.options(config))
 
     def has_old_answer(self, request: Part) -> bool:
         """Report whether the newest checkpoint keeps an answer without an id. LangGraph gives it to any further question."""
-        writes = self._saver.get_tuple(config_of(request)).pending_writes
+        writes = self._saver.get_tuple(self.graph.get_state(config_of(request)).config).pending_writes
         return any(channel == "__resume__" and not task.strip("0-") for task, channel, _ in writes)
 
     def invoke(self, *arguments: Any, **options: Any) -> None:
