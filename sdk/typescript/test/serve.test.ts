@@ -210,3 +210,65 @@ test("a killed worker loses and repeats no message, on a folder", { timeout: 240
   first.kill("SIGKILL");
   for (const chat of chats) await idle(chat, [0, 1, 2, 3]);
 });
+
+for (const count of [0, 1, 130]) {
+  test(`the wake time comes between ${count} earlier messages and a later one`, async () => {
+    const [queue, early] = [`between-${count}`, Array.from({ length: count }, (_, n) => n)];
+    const agent = hawser.agent(`${queue}/a`);
+    await agent.save([]);
+    for (const n of early) await agent.send(n);
+    const sent = performance.now();
+    await until(async () => performance.now() > sent + 5); // wake times have whole milliseconds
+    const [late] = await agent.inbox((await agent.send("late")) - 1, 0);
+    assert.ok(late);
+    await agent.save([], { wake: { queue, at: Date.parse(late.sent_at) } });
+    await using _ = serving(queue, async (turn) => {
+      if (turn.woke) turn.state.push("woke");
+      else for (let message = await turn.receive(); message; message = await turn.receive()) turn.state.push(message.json());
+    });
+    await idle(agent, [...early, "woke", "late"]);
+  });
+}
+
+test("steps that wait for answers leave their slots", async () => {
+  const students = [0, 1, 2].map((n) => hawser.agent(`slots/${n}`));
+  await hawser.agent("slots/teacher").save([]);
+  for (const student of students) await student.send(student.name, { create: true });
+  const step: ServeStep<unknown[]> = async (turn) => {
+    const message = await turn.receive();
+    assert.ok(message);
+    if (turn.agent.name === "slots/teacher") turn.answer(message, message.json());
+    else turn.state.push((await turn.ask("slots/teacher", message.json())).json());
+  };
+  await using _ = serving("slots", step, { concurrency: 1 });
+  for (const student of students) await idle(student, [student.name]);
+});
+
+/** The `parse` of a build that knows only the number `n` of each item. */
+const parseOld = (state: unknown) =>
+  (state as { n: unknown }[]).map(({ n }) => ({ n: typeof n === "number" ? n : assert.fail("no number") }));
+
+test("fields that parse drops survive, until a migration removes them", async () => {
+  const agent = hawser.agent("fields/a");
+  await agent.save([{ n: 0, paid: true }]);
+  for (const n of [1, 2]) await agent.send({ n });
+  {
+    await using _ = serving("fields", collect, { parse: parseOld });
+    await idle(agent, [{ n: 0, paid: true }, { n: 1 }, { n: 2 }]);
+  }
+  await using _ = serving("fields", collect, { parse: parseOld, schema: "2", migrations: { "": parseOld } });
+  await agent.send({ n: 3 });
+  await idle(agent, [{ n: 0 }, { n: 1 }, { n: 2 }, { n: 3 }]);
+});
+
+test("a state that parse rejects is reported, and left to another build", async () => {
+  const agent = hawser.agent("foreign/a");
+  for (const n of [1, "many"]) await agent.save([{ n }]);
+  await agent.send("hello");
+  {
+    await using old = serving("foreign", collect, { parse: parseOld });
+    await until(async () => old.logged.some((line) => line.includes("cannot decode")));
+  }
+  await using _ = serving("foreign", collect);
+  await idle(agent, [{ n: "many" }, "hello"]);
+});

@@ -1,0 +1,142 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package unknown_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/hawserdb/hawser/client/internal/unknown"
+	"github.com/hawserdb/hawser/internal/testutil"
+)
+
+// item is an object of the old build, and notedItem the same object in the new build.
+type (
+	item      struct{ ID, N int }
+	notedItem struct {
+		ID, N int
+		Note  string `json:",omitempty"`
+	}
+)
+
+type order[T any] struct {
+	Main     T
+	Values   []T          `json:",omitempty"`
+	Pointers []*T         `json:",omitempty"`
+	Named    map[string]T `json:",omitempty"`
+}
+
+func encode(t *testing.T, v any) []byte {
+	t.Helper()
+	data, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// step decodes stored, changes the state, and returns the bytes that a save would write.
+func step[S any](t *testing.T, stored []byte, change func(*S)) ([]byte, error) {
+	t.Helper()
+	state, fields, err := unknown.Decode[S](stored)
+	if err != nil {
+		return nil, err
+	}
+	change(state)
+	return fields.Add(encode(t, state), state)
+}
+
+// safeEdits is the number of kinds of edit that are never ambiguous alone.
+const safeEdits = 11
+
+// edit makes one kind of change. Each list must have an item.
+func edit[T any](o *order[T], kind int, fresh T, increment func(*T)) {
+	[]func(){
+		func() { increment(&o.Main) },
+		func() { increment(o.Pointers[0]) },
+		func() { v := o.Named["a"]; increment(&v); o.Named["a"] = v },
+		func() { slices.Reverse(o.Values) },
+		func() { slices.Reverse(o.Pointers) },
+		func() { o.Values = slices.Delete(o.Values, 0, 1) },
+		func() { o.Pointers = o.Pointers[1:] },
+		func() { o.Values = slices.Insert(o.Values, 0, fresh) },
+		func() { o.Pointers = append(o.Pointers, &fresh) },
+		func() { o.Values, o.Pointers = append(o.Values, *o.Pointers[0]), o.Pointers[1:] },
+		func() { o.Main, o.Values[0] = o.Values[0], o.Main },
+		func() { increment(&o.Values[0]) },
+		func() { o.Pointers[0] = &fresh },
+	}[kind]()
+}
+
+// Claim: a step of the old build saves the same state as that step in the new build, or fails as
+// ambiguous.
+func TestFields_EqualTheNewBuild(t *testing.T) {
+	testutil.Medium(t)
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	for range 2000 {
+		id := 0
+		next := func() notedItem {
+			id++
+			return notedItem{ID: id, Note: []string{"", fmt.Sprint("note ", id)}[rng.IntN(2)]}
+		}
+		want := order[notedItem]{Main: next(), Named: map[string]notedItem{"a": next(), "b": next()}}
+		for range 4 {
+			want.Values, want.Pointers = append(want.Values, next()), append(want.Pointers, new(next()))
+		}
+		var kinds []int
+		saved, err := step(t, encode(t, want), func(o *order[item]) {
+			for i := range 1 + rng.IntN(3) {
+				kinds = append(kinds, rng.IntN(safeEdits+2))
+				edit(o, kinds[i], item{ID: 100 + i}, func(v *item) { v.N++ })
+				edit(&want, kinds[i], notedItem{ID: 100 + i}, func(v *notedItem) { v.N++ })
+			}
+		})
+		if _, ok := errors.AsType[*unknown.AmbiguousError](err); ok && (len(kinds) > 1 || kinds[0] >= safeEdits) {
+			continue
+		}
+		var got order[notedItem]
+		if err != nil || json.Unmarshal(saved, &got) != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("edits %v: %v\n got %s\nwant %s", kinds, err, saved, encode(t, want))
+		}
+	}
+}
+
+// Claim: a known field that a step has cleared stays cleared, and an unknown value keeps its text.
+func TestFields_ClearedField(t *testing.T) {
+	saved, err := step(t, []byte(`{"note":"x","Big":12345678901234567891}`), func(v *notedItem) { v.Note = "" })
+	if want := `{"ID":0,"N":0,"Big":12345678901234567891}`; err != nil || string(saved) != want {
+		t.Errorf("got %s, %v; want %s", saved, err, want)
+	}
+}
+
+// Claim: Decode accepts the same texts as package json. A save without changes keeps the state,
+// and a second save changes no byte.
+func FuzzDecode(f *testing.F) {
+	f.Add([]byte(`{"Main":{"ID":1,"x":[{}]},"values":[{"y":1},{"y":2}],"Pointers":[null,{"n":2,"z":null}],"Named":{"a.b":{"":1}},"w":"é"}`))
+	f.Add([]byte(` {"Main": null, "x": 1, "x": { "y" : 2 }} `))
+	f.Fuzz(func(t *testing.T, stored []byte) {
+		var want, got order[item]
+		saved, err := step(t, stored, func(*order[item]) {})
+		if _, ok := errors.AsType[*unknown.AmbiguousError](err); ok {
+			return
+		}
+		if wantErr := json.Unmarshal(stored, &want); (err == nil) != (wantErr == nil) {
+			t.Fatalf("got the error %v, want %v", err, wantErr)
+		}
+		if err != nil {
+			return
+		}
+		if json.Unmarshal(saved, &got) != nil || !slices.Equal(encode(t, got), encode(t, want)) {
+			t.Fatalf("saved %s", saved)
+		}
+		if again, err := step(t, saved, func(*order[item]) {}); err != nil || !slices.Equal(again, saved) {
+			t.Fatalf("saved %s, and then %s: %v", saved, again, err)
+		}
+	})
+}
