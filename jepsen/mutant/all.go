@@ -303,7 +303,7 @@ func All() []Mutant {
 		},
 		{
 			Name: "slot-behind-start", Defect: "an agent that needs only a slot waits behind the agents that wait for a rate",
-			Test: "TestQueues_SlotBeforeStart",
+			Test: "TestQueues_SlotBeforeStart", Package: "fsm",
 			File: "fsm/queue/limit.go", Change: []string{"return p.topic + ratedLane", "return p.topic"},
 		},
 		{
