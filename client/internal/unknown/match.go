@@ -5,6 +5,7 @@ package unknown
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -155,13 +156,19 @@ func (m *matcher) pairPlaces() error {
 			byPlace[old.place] = old
 		}
 	}
+	added := map[reflect.Type]bool{} // the types of the new structs that have no previous value
+	for _, n := range m.freeNews(m.news) {
+		if n.structType != nil && (byPlace[n.place] == nil || n.pointer != nil) {
+			added[n.structType] = true
+		}
+	}
 	for _, n := range m.freeNews(m.news) {
 		old := byPlace[n.place]
 		if old == nil || n.pointer != nil {
 			continue
 		}
-		if _, isMoved := m.taken[old]; isMoved { // the step either moved the old value, or copied it before a change
-			if err := m.check("the step changed its object, and has an unchanged copy elsewhere", old); err != nil {
+		if _, isMoved := m.taken[old]; isMoved || added[old.structType] { // the step may have moved the old value
+			if err := m.check("the step changed its object, and may have moved or copied it", old); err != nil {
 				return err
 			}
 		}

@@ -30,6 +30,8 @@ type node struct {
 	place place
 	// declared holds the JSON names of the fields if the node was encoded from a struct.
 	declared map[string][]int
+	// structType is the type of that struct, or nil.
+	structType reflect.Type
 	// tree holds the objects in the node, in the order of the JSON. An object is its own first element.
 	tree []*node
 	// unknown holds the members that decoding has dropped from the stored object.
@@ -123,7 +125,7 @@ func (n *node) bind(v reflect.Value, structs map[reflect.Type]map[string][]int) 
 			if structs[v.Type()] == nil {
 				structs[v.Type()] = fieldsOf(v.Type())
 			}
-			n.declared = structs[v.Type()]
+			n.declared, n.structType = structs[v.Type()], v.Type()
 		}
 	}
 	for i, child := range n.children {

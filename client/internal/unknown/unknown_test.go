@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -74,36 +73,51 @@ func edit[T any](o *order[T], kind int, fresh T, increment func(*T)) {
 	}[kind]()
 }
 
-// Claim: a step of the old build saves the same state as that step in the new build, or fails as
-// ambiguous.
+// Claim: each step of up to three edits saves the same state in the old build as in the new build, or
+// fails as ambiguous.
 func TestFields_EqualTheNewBuild(t *testing.T) {
 	testutil.Medium(t)
-	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
-	for range 2000 {
-		id := 0
-		next := func() notedItem {
-			id++
-			return notedItem{ID: id, Note: []string{"", fmt.Sprint("note ", id)}[rng.IntN(2)]}
+	for steps := [][]int{nil}; len(steps) > 0; steps = steps[1:] {
+		compareBuilds(t, steps[0], func(int) bool { return true })
+		compareBuilds(t, steps[0], func(id int) bool { return id == 1 })
+		compareBuilds(t, steps[0], func(id int) bool { return id%2 == 0 })
+		for kind := 0; kind < safeEdits+2 && len(steps[0]) < 3; kind++ {
+			steps = append(steps, append(slices.Clone(steps[0]), kind))
 		}
-		want := order[notedItem]{Main: next(), Named: map[string]notedItem{"a": next(), "b": next()}}
-		for range 4 {
-			want.Values, want.Pointers = append(want.Values, next()), append(want.Pointers, new(next()))
+	}
+}
+
+func compareBuilds(t *testing.T, kinds []int, hasNote func(id int) bool) {
+	t.Helper()
+	id := 0
+	next := func() notedItem {
+		if id++; hasNote(id) {
+			return notedItem{ID: id, Note: fmt.Sprint("note ", id)}
 		}
-		var kinds []int
-		saved, err := step(t, encode(t, want), func(o *order[item]) {
-			for i := range 1 + rng.IntN(3) {
-				kinds = append(kinds, rng.IntN(safeEdits+2))
-				edit(o, kinds[i], item{ID: 100 + i}, func(v *item) { v.N++ })
-				edit(&want, kinds[i], notedItem{ID: 100 + i}, func(v *notedItem) { v.N++ })
-			}
-		})
-		if _, ok := errors.AsType[*unknown.AmbiguousError](err); ok && (len(kinds) > 1 || kinds[0] >= safeEdits) {
-			continue
+		return notedItem{ID: id}
+	}
+	first := next()
+	want := order[notedItem]{Main: first, Named: map[string]notedItem{"a": next(), "b": next()}}
+	for range 4 {
+		want.Values, want.Pointers = append(want.Values, next()), append(want.Pointers, new(next()))
+	}
+	saved, err := step(t, encode(t, want), func(o *order[item]) {
+		for i, kind := range kinds {
+			edit(o, kind, item{ID: 100 + i}, func(v *item) { v.N++ })
+			edit(&want, kind, notedItem{ID: 100 + i}, func(v *notedItem) { v.N++ })
 		}
-		var got order[notedItem]
-		if err != nil || json.Unmarshal(saved, &got) != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("edits %v: %v\n got %s\nwant %s", kinds, err, saved, encode(t, want))
-		}
+	})
+	if _, ok := errors.AsType[*unknown.AmbiguousError](err); ok && (len(kinds) > 1 || kinds[0] >= safeEdits) {
+		return
+	}
+	// Overwriting a struct with a new value cannot be distinguished from changing its fields.
+	isMoved := slices.ContainsFunc(want.Values, func(v notedItem) bool { return v.ID == first.ID })
+	if !isMoved && want.Main.Note == "" && (want.Main.N > 0 || want.Main.ID >= 100) {
+		want.Main.Note = first.Note
+	}
+	var got order[notedItem]
+	if err != nil || json.Unmarshal(saved, &got) != nil || !reflect.DeepEqual(got, want) {
+		t.Fatalf("edits %v: %v\n got %s\nwant %s", kinds, err, saved, encode(t, want))
 	}
 }
 
