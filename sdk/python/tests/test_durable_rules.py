@@ -115,6 +115,11 @@ def test_a_moved_function_keeps_its_result(program, old):
     assert program.deploy("return store.check(1)", store=CHECK, **old) == "stock"
 
 
+def test_a_removed_function_has_not_moved_to_a_namesake_that_existed_beside_it(program):
+    program.deploy("stock.check(1)", "await run.step('pay', int)", WAIT, stock=CHECK, fraud=CHECK)
+    assert program.deploy("await run.step('pay', int)", "return fraud.check(1)", fraud=CHECK) == "fraud"
+
+
 def test_a_renamed_function_keeps_its_result_under_its_old_name(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
     assert program.deploy("return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')") == "stock"
@@ -316,3 +321,44 @@ def test_many_waiting_children_are_listed_replayed_and_cancelled(program, db):
     assert (program.go(), len(durable.status("a").steps)) == ("sleeping", 39)
     durable.cancel("a")
     assert sorted(run.state for run in durable.list("a", ended=True)) == ["cancelled"] * 40 + ["done"]
+
+
+@pytest.mark.parametrize("change", ["self.turns + 1", "1 - self.turns"])
+def test_steps_that_change_their_objects_keep_their_results(program, change):
+    top = f"""
+class Agent:
+    def __init__(self, name):
+        self.name, self.turns = name, 0
+    @durable.step
+    async def think(self):
+        self.turns = {change}
+        return note(self.name + str(random.random()))
+async def talk(agent, slots):
+    async with slots:
+        return [await agent.think() for _ in range(4)]
+"""
+    lines = "slots = asyncio.Semaphore()", "found = await asyncio.gather(*(talk(Agent(name), slots) for name in 'ab'))"
+    program.deploy(*lines, "found += [await talk(Agent('c'), slots)]", WAIT, "return sum(found, [])", top=top)
+    assert (program.go(days=901), len(calls)) == (calls, 12)
+
+
+def test_an_idle_task_does_not_hide_changed_arguments(program):
+    idle = "task = asyncio.ensure_future(asyncio.Event().wait())"
+    program.deploy(idle, "stock.check(1)", WAIT, stock=CHECK)
+    assert "other arguments" in program.deploy(idle, "stock.check(2)", WAIT, stock=CHECK)
+
+
+def test_changed_timeouts_do_not_swap_messages_unnoticed(program):
+    program.deploy("for days in 1, 2: await run.receive(timeout=days * DAY)", WAIT)
+    program.send("first"), program.send("second")
+    assert "older message" in program.deploy("for days in 2, 3: await run.receive(timeout=days * DAY)", WAIT)
+
+
+@pytest.mark.parametrize(
+    "wait", ["asyncio.wait_for(asyncio.ensure_future(run.receive()), DAY)", "asyncio.wait_for(run.receive(), DAY)"]
+)
+def test_a_timeout_in_a_long_loop_outlasts_the_process(program, wait):
+    program.deploy("try:", f"    while True: await {wait}", "except asyncio.TimeoutError:", "    return 'quiet'")
+    for number in range(12):
+        durable.send("a", number)
+    assert (program.go(), program.go(days=2)) == ("sleeping", "quiet")

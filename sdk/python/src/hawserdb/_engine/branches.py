@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from .calls import Calls
 from .journal import Record, Records, short_digest
+from .operation import Program
 from .scope import Scope
 from .waits import Waits
 
@@ -67,7 +68,7 @@ class Branches:
             self._parents[anchor] = parent
         self._points[key] = Point(anchor, place, self._scope.elapsed())
 
-    def nearby(self, anchor: str, *, includes_free: bool) -> Iterator[str]:
+    def nearby(self, anchor: str, program: Program | None, *, includes_free: bool) -> Iterator[str]:
         """Yield the anchors that a wait may have had before a deploy: earlier ones of its branch, and free ones after these."""
         found = [anchor]
         while len(found) <= MAX_DISTANCE and found[-1] in self._parents:
@@ -76,4 +77,4 @@ class Branches:
             yield each
             if includes_free and len(found) <= 2 * MAX_DISTANCE:
                 questions = (name for name in self._questions.get(each, ()) if name not in self._scope.reached)
-                found += map(short_digest, [*self._calls.after(each), *questions])
+                found += map(short_digest, [*self._calls.after(each, program), *questions])

@@ -8,6 +8,7 @@ These fields of format 4 identify a call:
     fn      the full name of the function or the workflow
     call    the program gave no key, so the function and the arguments are the identity
     state   two digests of simple values: in the closure and self, and also in arguments that are compared only by class
+    others  digests of the other decorated functions that had the same short name
     code    the digest of the workflow's file, where a rule needs it
 """
 
@@ -18,7 +19,7 @@ import itertools
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from .journal import Record, Records, has_outcome, settled
+from .journal import Record, Records, has_outcome, settled, short_digest
 from .operation import Operation, Program
 from .scope import Scope
 
@@ -45,15 +46,24 @@ class Calls:
         self._numbers: dict[str, int] = {}
         self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)  # by short name, and by anchor
         self._states: dict[Index, set[str]] = collections.defaultdict(set)  # by function and arguments
+        self._others: dict[str, set[str]] = collections.defaultdict(set)  # the field "others", by function
+        self._by_anchor: dict[Index, list[str]] = collections.defaultdict(list)  # also those that are taken
+        self._side_anchors = {short_digest(key) for key, record in records.items() if "side" in record}
+        self._presented: set[str] = set()  # the states of the calls that this replay has reached
+        self._reordered: set[str] = set()  # the functions whose calls this replay has left to queued tasks
+        self.called: set[str] = set()
+        """The functions that this replay has reached."""
         self._binding = {key for key in settled(scope.records) if key in records and _is_binding(records[key])}
         for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
-            self._numbers[key], self._indexes[key] = number, [*self._indexes_of(name, records[key])]
+            self._numbers[key], self._indexes[key] = number, [*self._indexes_of(name, record := records[key])]
+            self._by_anchor[record.get("anchor", ""), record["fn"], record["args"]].append(key)
             for index in self._indexes[key]:
                 self._free[index][key] = None
 
     def _indexes_of(self, name: str, record: Record) -> Iterator[Index]:
         function, anchor, digests = record.get("fn", ""), record.get("anchor", ""), record["args"].split(" ")
         self._functions["name", name][function] = self._functions["anchor", anchor][function] = None
+        self._others[function].update(record.get("others", ()))
         self._states[function, digests[0]].add(state := _state_of(record)[1])
         yield from [("name", name, function), ("anchor", anchor), ("anchor", anchor, function)]
         for digest in digests:
@@ -75,9 +85,13 @@ class Calls:
         """Return the free records that the program was expected to reach."""
         return sorted(key for key in self._indexes if key in self._binding and key not in self._dormant)
 
-    def after(self, anchor: str) -> Iterator[str]:
-        """Yield the free records with an anchor."""
-        return self._find("anchor", anchor)
+    def after(self, anchor: str, program: Program | None) -> Iterator[str]:
+        """Yield the free records with an anchor, except those that the queued tasks of an idle ``program`` may own."""
+        for key in self._find("anchor", anchor):
+            record = self._records[key]
+            is_in_use = "side" in record and (self._has_same_code(key) or record["fn"] in self.called)
+            if not (is_in_use and program and program.has_queued_tasks):
+                yield key
 
     def pop_unfinished(self, anchor: str) -> list[str]:
         """Return, once, the free steps that may be repeated, and that were running, or were due for an attempt after an anchor."""
@@ -86,28 +100,46 @@ class Calls:
     def _find(self, *index: str) -> Iterator[str]:
         return itertools.islice(self._free.get(index, ()), MAX_COMPARED)
 
-    def own(self, op: Operation) -> str:
-        """Return the record that certainly belongs to a call without a key, or an empty string."""
-        if key := self._first_equal(op, self._names_of(op), op.origin.state):
-            return key
-        key = self.similar(op)
-        owner, state = _state_of(self._records.get(key, {}))
-        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self.has_twins(key))) else ""
+    def own(self, op: Operation, anchor: str) -> str:
+        """Return the record that belongs to a call without a key, or an empty string if that is not certain yet.
 
-    def similar(self, op: Operation) -> str:
+        A replay skips the changes that steps made to an object, so the state identifies only the object's first call.
+        """
+        key, successor = self._first_equal(op, self._names_of(op), op.origin.state), self._successor(op, anchor)
+        is_first = op.origin.state not in self._presented
+        self._presented.add(op.origin.state)
+        if successor and not (key and is_first) and _state_of(self._records[successor])[1] not in self._presented:
+            return successor
+        key = key or self.similar(op, anchor, None)
+        owner, state = _state_of(self._records.get(key, {}))
+        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self._has_twins(key))) else ""
+
+    def _successor(self, op: Operation, anchor: str) -> str:
+        """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
+        keys = self._by_anchor.get((anchor, op.function, op.args), [])
+        if len(keys) != 1 or keys[0] not in self._indexes or not self._has_same_code(keys[0]):
+            return ""
+        record = self._records[keys[0]]
+        return keys[0] if "call" in record and (anchor in self._side_anchors if op.is_side else "side" not in record) else ""
+
+    def similar(self, op: Operation, anchor: str, program: Program | None) -> str:
         """Return a record that differs from a call only in its objects' state, which may hold a counter or a time.
 
-        If the workflow's file has changed too, another state of ``self`` or the closure may mean another call.
+        Another state means another call if the workflow's file has changed too, or if queued tasks may own such records.
         """
-        fallback = ""
-        for key in self._equal(op, self._names_of(op)):
-            if _state_of(self._records[key])[0] == op.origin.owner:
-                return key
-            if not fallback and self._has_same_code(key):
-                fallback = key
-        return fallback
 
-    def has_twins(self, key: str) -> bool:
+        def rank(key: str) -> tuple[bool, bool]:
+            return _state_of(self._records[key])[0] != op.origin.owner, self._records[key].get("anchor", "") != anchor
+
+        keys = [key for key in self._equal(op, self._names_of(op)) if not rank(key)[0] or self._has_same_code(key)]
+        if (key := min(keys, key=rank, default="")) and "side" in self._records[key] and self._has_twins(key):
+            if program and program.has_queued_tasks:
+                self._reordered.add(op.function)
+            if op.function in self._reordered:
+                return ""
+        return key
+
+    def _has_twins(self, key: str) -> bool:
         """Report whether only the state of their objects distinguishes a record from another one."""
         record = self._records[key]
         return len(self._states[record.get("fn", ""), record["args"].partition(" ")[0]]) > 1
@@ -119,11 +151,16 @@ class Calls:
         """Return the recorded functions that the code no longer has."""
         return [name for name in self._functions.get(index, ()) if name != op.function and not self._code.has_function(name)]
 
+    def _former_names(self, op: Operation) -> list[str]:
+        """Return the vanished functions that a call's function may be. It is none that it has existed beside."""
+        return [name for name in self._vanished(op, "name", op.name) if short_digest(op.function) not in self._others[name]]
+
     def _names_of(self, op: Operation) -> list[str]:
         """Return the full name of a call's function, and its name before a move, unless other moves are possible too."""
-        vanished, recorded = self._vanished(op, "name", op.name), self._functions.get(("name", op.name), ())
-        has_rival = any(name != op.function and name not in recorded for name in op.origin.namesakes)
-        return [op.function, *(vanished if len(vanished) == 1 and not has_rival else ())]
+        former = self._former_names(op)
+        rivals = (name for name in op.origin.namesakes if name != op.function)
+        is_moved = len(former) == 1 and all(short_digest(name) in self._others[former[0]] for name in rivals)
+        return [op.function, *(former if is_moved else ())]
 
     def _first_equal(self, op: Operation, functions: list[str], state: str) -> str:
         found = (self._find("call", op.name, function, digest, state) for function in functions for digest in op.args.split(" "))
@@ -153,11 +190,11 @@ class Calls:
             return not ("side" in record and self._has_same_code(key) and (op.blocks or is_queued()))
 
         if not op.has_key:
-            functions = [op.function, *self._vanished(op, "name", op.name)]
+            functions = [op.function, *self._former_names(op)]
             if keys := [*filter(may_replace, self._equal(op, functions))]:
                 return Doubt(keys[:1], "another object or module")
             key = next(filter(may_replace, (key for name in functions for key in self._find("name", op.name, name))), "")
-            if key and not is_queued():
+            if key and not ("side" in self._records[key] and is_queued()):
                 return Doubt([key], "other arguments")
         indexes: list[Index] = [("args", op.function, digest) for digest in op.args.split(" ")]
         indexes += [("anchor", anchor, name) for name in self._vanished(op, "anchor", anchor) if name]

@@ -12,7 +12,7 @@ from .branches import Branches
 from .calls import Calls
 from .commands import Ask, ReadClock
 from .events import Flow
-from .journal import KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, without
+from .journal import CHANGED, KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, short_digest, without
 from .operation import Deadline, Kind, Program
 from .scope import Scope, Step
 from .waits import Identity, Waits, deadline_of, field_of, has_message, identity_of
@@ -41,7 +41,7 @@ class Identities:
         elif op.is_wait:
             key = self._waits.own(op, identity_of(step.base)) or self._reclaim(step)
         else:
-            key = self.calls.own(op)
+            key = self.calls.own(op, step.base.get("anchor", ""))
         if not key and self._last and self.similar(step, None):
             return False
         self.bind(step, key)
@@ -52,10 +52,13 @@ class Identities:
         base |= self.branches.locate(op.previous, is_side=op.is_side, is_wait=op.is_wait)
         if not op.is_wait:
             base["fn"] = op.function
+            self.calls.called.add(op.function)
         if not op.has_key:
             base |= {"wait": field_of(op)} if op.is_wait else {"call": True}
         if op.once:
             base["once"] = True
+        if len(op.origin.namesakes) > 1:
+            base["others"] = [short_digest(name) for name in op.origin.namesakes if name != op.function]
         if op.origin.state:
             base["state"] = [op.origin.owner, op.origin.state]
         if op.is_side or op.kind is Kind.RECEIVE or (op.kind is Kind.STEP and not op.has_key):
@@ -72,13 +75,10 @@ class Identities:
         """Return the free record that a step without its own would take. Queued tasks keep the records that may be theirs."""
         op = step.op
         if not op.is_wait:
-            key = self.calls.similar(op)
-            return "" if key and program and self.calls.has_twins(key) and program.has_queued_tasks else key
+            return self.calls.similar(op, step.base.get("anchor", ""), program)
         point, identity = self.branches.point(op.previous), identity_of(step.base)
-        key = self._waits.lender(op, identity, self.branches.nearby(point.anchor, includes_free=False), point.place)
-        if key or (program and program.has_queued_tasks):
-            return key
-        return self._waits.lender(op, identity, self.branches.nearby(point.anchor, includes_free=True), point.place)
+        searches = (self.branches.nearby(point.anchor, program, includes_free=is_wide) for is_wide in (False, True))
+        return next(filter(None, (self._waits.lender(op, identity, anchors, point.place) for anchors in searches)), "")
 
     def bind(self, step: Step, key: str) -> None:
         """Give a step a record, or else a new key."""
@@ -123,11 +123,19 @@ class Identities:
             if "lent" in record and not has_outcome(record):
                 del step.base["lent"]
                 journal.put(step.key, without(record, "lent", "next"))
-        elif not has_message(record):
+        elif has_message(record):
+            if self._is_overtaken(step) and "reordered" not in record:
+                yield Ask(f"{CHANGED}: step {step.key!r} gets an older message than the receive before it. Continue?", ["continue"])
+                add_fields(journal, step.key, reordered=True)
+        else:
             yield from self._change_deadline(step)
             if not has_outcome(step.record):
                 step.base["lent"] = True
                 add_fields(journal, step.key, lent=True)
+
+    def _is_overtaken(self, step: Step) -> bool:
+        """Report whether the previous operation of a receive's branch has got a newer message."""
+        return bool((self._journal.step(step.op.previous) or {}).get("sent", 0) > step.record.get("sent", math.inf))
 
     def _change_deadline(self, step: Step) -> Flow[None]:
         """A longer wait counts from the recorded start, and a shorter wait ends by the recorded deadline."""

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from .journal import CHANGED, FAILED, KEEP_OR_AGAIN, STREAMED, Journal, drop_fields, is_answered, name_of_question, only
 
-IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "code", "anchor", "place", "side", "wait")
+IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "others", "code", "anchor", "place", "side", "wait")
 
 
 def reopen(journal: Journal, *, retry: bool) -> None:

@@ -72,11 +72,11 @@ class Waits:
     def own(self, op: Operation, identity: Identity) -> str:
         """Return the record of a wait, or an empty string.
 
-        While the workflow's file is unchanged, a receive of the main branch passes no message that the branch has received,
-        because a computed timeout may equal that of a later receive.
+        While the workflow's file is unchanged, a receive passes no recorded message with its anchor, because a computed
+        timeout may equal that of a later receive.
         """
         first = self._records.get(key := self._first(op, identity[:2]), {})
-        if has_message(first) and first.get("code") == self._code and not (op.is_side or "side" in first):
+        if has_message(first) and first.get("code") == self._code:
             return key
         return next(iter(self._free.get(identity, ())), "")
 

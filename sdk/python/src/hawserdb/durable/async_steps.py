@@ -128,6 +128,8 @@ class AsyncStep(Step):
         """Return the recorded value, or raise the recorded error. Call the function first if there is no outcome."""
         task, caller, tasks = None, asyncio.current_task(), self._execution.tasks
         tasks.enter(caller)
+        if not self._outer:
+            self._execution.timers.note_operation(self._state.op.previous)
         try:
             if await self._admit_in_order():
                 task = asyncio.ensure_future(self.work())

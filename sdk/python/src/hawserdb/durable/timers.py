@@ -31,7 +31,7 @@ CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
 
 @dataclass(eq=False)
 class _Timer:
-    name: str  # the step before it, and a count; empty if it is not recorded
+    name: str  # the step before it, and a count
     delay: float
     due: float  # on the run's clock
     callback: Callable[[], object]
@@ -39,6 +39,7 @@ class _Timer:
     number: int
     handle: asyncio.TimerHandle | None = None  # the handle that the timer's owner may cancel
     early: asyncio.TimerHandle | None = None  # fires the timer at its recorded time
+    is_kept: bool = False  # it is recorded when it fires, or when the run is suspended
     is_recorded: bool = False
     has_fired: bool = False
     pauses: int = 0
@@ -68,6 +69,7 @@ class Timers:
         self._past = {name: entry for record in records for name, entry in record.get("timers", {}).items()}
         self._origin = clock()
         self._counts: collections.Counter[str] = collections.Counter()
+        self._spent: dict[str, int] = {}  # the counts at the last operation that has followed each step
         self._timers: list[_Timer] = []
         self._prune_at = MAX_RECORDED
         self._number = self._before_pause = 0  # the number of the newest timer, and of the newest one at the last pause
@@ -84,22 +86,30 @@ class Timers:
     ) -> asyncio.TimerHandle:
         """Set a timer for the workflow. ``follows`` is the last step or question of the caller's branch."""
         self._counts[follows] += 1
-        name = f"{short_digest(follows)} {self._counts[follows]}" if self._counts[follows] <= MAX_RECORDED else ""
+        name = f"{short_digest(follows)} {self._counts[follows]}"
         delay = round(when - loop_time(), 3)
         self._number += 1
         timer = _Timer(
             name, delay, self.now() + delay, callback, lambda seconds, call: call_at(loop_time() + seconds, call), self._number
         )
+        timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
         due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(name, (None, 0))
         if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
-            timer.due, timer.is_recorded = due, True
+            timer.due, timer.is_recorded, timer.is_kept = due, True, True
             self._arm(timer)
         self._timers.append(timer)
         if len(self._timers) > self._prune_at:
             self._prune_at = 2 * len(self._pending()) + MAX_RECORDED
         _enclosing.set((*(other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending), timer))
         return timer.handle
+
+    def note_operation(self, follows: str) -> None:
+        """Keep the timeouts around the caller's operation, and the next timers of a branch that may run it in a loop."""
+        for timer in _enclosing.get():
+            timer.is_kept = True
+        if follows in self._counts:
+            self._spent[follows] = self._counts[follows]
 
     def stamp(self) -> dict[str, float]:
         """Return the field with the time at which the workflow learns how a step has ended, if any timer could depend on it."""
@@ -123,10 +133,9 @@ class Timers:
         recorded = [timer for timer in self._pending() if timer.is_recorded]
         first = min((timer for timer in recorded if timer.due <= moment), key=lambda timer: timer.due, default=None)
         self._origin -= max((first.due if first else moment) - self.now(), 0)
-        for timer in recorded:
-            self._arm(timer)
         if first:
             self._fire(first)
+        self._arm_next()
         return first is not None
 
     @contextlib.contextmanager
@@ -147,7 +156,7 @@ class Timers:
         self._before_pause = self._number
 
     def _outlasts(self, timer: _Timer) -> bool:
-        return bool(timer.name) and timer.number <= self._before_pause
+        return timer.is_kept and timer.number <= self._before_pause
 
     def has_pending(self) -> bool:
         """Report whether any timer is set."""
@@ -186,7 +195,15 @@ class Timers:
     def _arm(self, timer: _Timer) -> None:
         if timer.early:
             timer.early.cancel()
-        timer.early = timer.call_later(timer.due - self.now(), lambda: self._fire(timer))
+        timer.early = timer.call_later(timer.due - self.now(), lambda: self._fire_early(timer))
+
+    def _arm_next(self) -> None:
+        if timer := min((timer for timer in self._pending() if timer.is_recorded), key=lambda timer: timer.due, default=None):
+            self._arm(timer)
+
+    def _fire_early(self, timer: _Timer) -> None:
+        self._fire(timer)
+        self._arm_next()
 
     def _expire(self, timer: _Timer) -> None:
         if timer.is_pending and not timer.is_recorded and (timer.pauses or timer.extension > RECHECK):
@@ -199,7 +216,7 @@ class Timers:
         if timer.is_pending:
             timer.has_fired = True
             self.fired += self._outlasts(timer)
-            if timer.name and not timer.is_recorded:
+            if timer.is_kept and not timer.is_recorded:
                 self._record(timer, self.now())
             timer.callback()
 

@@ -125,12 +125,14 @@ class Process:
         defined = [*programs.operations(self.run.body(version))]
         defined += [op for op in self.run.ops().values() if op["id"] not in self.ops and (op.get("kept") or op["kind"] == "child")]
         functions = {function_of(op) for op in defined if op["kind"] in ("step", "pool", "child")}
+        self.decorated = {function_of(op) for op in defined if op.get("style")}
         self.engine = Engine(
             self.journal, Code(f"v{version}", functions.__contains__, bool), Settings(3, 60), f"{self.execution.id}.", 0
         )
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
         self.pending, self.timers = [], {}  # the slow work that the world has yet to end, and the time of each wait
-        self.listeners = self.connections = 0
+        self.listeners = self.connections = self.calls = 0
+        self.shares_object = not programs.edits_of(world.workflow)  # its calls change that object, and a replay does not
         world.trace.append(f"version {version}")
 
     @property
@@ -293,7 +295,10 @@ class Process:
         name = op["old_id" if has_new_argument else "id"] if has_key else function.partition(":")[2]
         args = op["id"] if "pool" in op else "chain" if has_new_argument else "rope"
         if function.startswith("services:"):
-            fields["origin"] = Origin(state=op["id"], owner=op["id"])
+            state = f"counter {self.calls % 2}" if self.shares_object and not task.is_side else op["id"]
+            fields["origin"] = Origin(state=state, owner=state)
+        elif op.get("style"):
+            fields["origin"] = Origin(namesakes=sorted(each for each in self.decorated if each.endswith(f":{name}")))
         return Operation(kind, name, has_key, args, lambda _: False, function, once=bool(op.get("once")), **fields)
 
     # The driver.
@@ -350,6 +355,7 @@ class Process:
             case commands.ReadInbox():
                 self.read_inbox()
             case commands.Call():
+                self.calls += step.op.origin.state.startswith("counter")
                 return (yield from self.call(op))
             case commands.NameChild():
                 return events.ChildNamed({"child": command.record.get("child") or f"{op['id']} {next(world.numbers)}"})

@@ -142,6 +142,7 @@ class Generator:
         for _ in range(self.edits if ops else 0):
             op = ops[min(self.rng.randrange(len(ops)), self.rng.randrange(len(ops)))]
             op["edit"] = self.rng.choice(EDITS[op["kind"]])
+            op.pop("kept", None)  # from an earlier edit
             if op["kind"] == "step" and op["edit"] in ("add", "remove"):
                 op |= self.some(kept=0.6 if op["edit"] == "remove" else 0.2)
                 namesake = self.rng.choice(ops)  # half of these steps have the name of another one

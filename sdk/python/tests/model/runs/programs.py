@@ -100,6 +100,8 @@ def can_fail(op: Op) -> bool:
 
 def is_sound(plan: Plan) -> bool:
     """Report whether a plan can be rendered, and whether the replay rules give it exactly the results of the reference."""
+    if _may_look_moved([op for each in workflows_of(plan["workflows"]) for op in operations(each["body"])]):
+        return False
     return all(_is_well_formed(each) and _is_unambiguous(each, rolls_back(plan)) for each in workflows_of(plan["workflows"]))
 
 
@@ -134,14 +136,8 @@ _EDITABLE_STYLES = {"rename": (None, "named"), "rekey": (None, "decorated"), "mo
 
 
 def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
-    """Report whether no edit looks like another one: an added wait like a changed duration, or a removal like a move."""
+    """Report whether no edit looks like another one, such as an added wait like a changed duration."""
     ops = list(operations(workflow["body"]))
-    names = collections.Counter(op["name"] for op in ops if op["kind"] == "step")
-    for op in ops:
-        is_removed = op.get("edit") == "remove" or (op.get("edit") == "add" and rolls_back)
-        vanishes = op.get("edit") in ("move", "rekey", "rename") or (is_removed and not op.get("kept"))
-        if op["kind"] == "step" and vanishes and names[op["name"]] > 1:
-            return False
     for body in [workflow["body"], *(branch for op in ops for branch in op.get("branches", ()))]:
         old, new = version_of(body, 0), version_of(body, 1)
         if _moves_wait_back(old, new) or (rolls_back and _moves_wait_back(new, old)):
@@ -168,3 +164,14 @@ def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
         and any(op["kind"] in WAITS and "key" not in op for op in operations([first]))
         for first, second in itertools.combinations([op for op in old if op["id"] in positions], 2)
     )
+
+
+def _may_look_moved(ops: list[Op]) -> bool:
+    """Report whether a function vanishes while another one with its name appears. That looks like a move."""
+    changes = collections.defaultdict(dict)  # by name, the edit of each function
+    for op in ops:
+        if op.get("edit") in ("add", "remove", "move", "rekey", "rename"):
+            for inner in operations([op]) if op["edit"] in ("add", "remove") else [op]:
+                if "name" in inner:
+                    changes[inner["name"]][inner["id"]] = op["edit"]
+    return any(len(edits) > 1 and set(edits.values()) not in ({"add"}, {"remove"}) for edits in changes.values())
