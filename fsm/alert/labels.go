@@ -29,6 +29,9 @@ const (
 	// lineLength is the maximum length of a message excerpt. lockLength is the maximum length of
 	// the workflow name within a lock name.
 	lineLength, lockLength = 200, 400
+	// labelDeclined accompanies [hawser.LabelCrashed]. It holds the reason why a LangGraph saver
+	// cannot resume a run.
+	labelDeclined = "hawser.declined"
 )
 
 // Labels are the labels of an agent's newest version. For a durable run, the Python package sets
@@ -47,7 +50,7 @@ func (l Labels) Question(name string) (text string, asks bool) {
 // IsQuarantine reports whether the labels of a supervisor's record put its agent in quarantine.
 func (l Labels) IsQuarantine() bool { return l["action"] == "quarantine" }
 
-// CrashText returns the description of an agent that keeps crashing its process, or "" if head is
+// CrashText returns the description of an agent that is no longer resumed, or "" if head is
 // not the version of such an agent. A rollback or a fork of such a version does not count.
 func CrashText(head *table.VersionRecord) string {
 	label := head.Labels[hawser.LabelCrashed]
@@ -57,6 +60,9 @@ func CrashText(head *table.VersionRecord) string {
 	crashes, err := strconv.ParseUint(label, 10, 32)
 	if err != nil {
 		return ""
+	}
+	if reason := FirstLine([]byte(head.Labels[labelDeclined])); reason != "" {
+		return Clip("its run is not resumed: " + reason)
 	}
 	return fmt.Sprintf("its process died %d times at the same step, so it is no longer resumed", crashes)
 }

@@ -138,6 +138,14 @@ func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
 	})
 }
 
+// Claim: the signal of a thread whose takeover was declined contains the reason.
+func TestFinder_Declined(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	l.after(time.Second, 0)
+	l.save("chat/a", "hawser.crashed=1", "hawser.declined=the context is not stored")
+	l.after(time.Second, 1, "chat/a agent-crashed: its run is not resumed: the context is not stored")
+}
+
 // Claim: an agent that keeps crashing raises a signal until its next save. A single crash raises no
 // signal, although no worker serves its queue.
 func TestFinder_Crashes(t *testing.T) {
