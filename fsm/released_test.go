@@ -71,6 +71,7 @@ func TestReleased_Rules(t *testing.T) {
 // recorded from earlier releases. Renaming is safe, because only numbers and values are stored or
 // replicated.
 var oldNames = map[string]string{
+	"RunFormat3":      "RunFormat",
 	"CheckDigest":     "Audit",
 	"EmptyTrash":      "Bury",
 	"PruneTombstones": "PruneTombs",
