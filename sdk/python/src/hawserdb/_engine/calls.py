@@ -47,7 +47,7 @@ class Calls:
         self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)  # by short name, and by anchor
         self._states: dict[Index, set[str]] = collections.defaultdict(set)  # by function and arguments
         self._others: dict[str, set[str]] = collections.defaultdict(set)  # the field "others", by function
-        self._by_anchor: dict[Index, list[str]] = collections.defaultdict(list)  # also those that are taken
+        self._by_anchor: dict[tuple[object, ...], list[str]] = collections.defaultdict(list)  # also those that are taken
         self._side_anchors = {short_digest(key) for key, record in records.items() if "side" in record}
         self._presented: set[str] = set()  # the states of the calls that this replay has reached
         self._reordered: set[str] = set()  # the functions whose calls this replay has left to queued tasks
@@ -56,7 +56,7 @@ class Calls:
         self._binding = {key for key in settled(scope.records) if key in records and _is_binding(records[key])}
         for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
             self._numbers[key], self._indexes[key] = number, [*self._indexes_of(name, record := records[key])]
-            self._by_anchor[record.get("anchor", ""), record["fn"], record["args"]].append(key)
+            self._by_anchor[record.get("anchor", ""), record["fn"], record["args"], "side" in record].append(key)
             for index in self._indexes[key]:
                 self._free[index][key] = None
 
@@ -116,11 +116,10 @@ class Calls:
 
     def _successor(self, op: Operation, anchor: str) -> str:
         """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
-        keys = self._by_anchor.get((anchor, op.function, op.args), [])
+        keys = self._by_anchor.get((anchor, op.function, op.args, op.is_side), [])
         if len(keys) != 1 or keys[0] not in self._indexes or not self._has_same_code(keys[0]):
             return ""
-        record = self._records[keys[0]]
-        return keys[0] if "call" in record and (anchor in self._side_anchors if op.is_side else "side" not in record) else ""
+        return keys[0] if "call" in self._records[keys[0]] and (anchor in self._side_anchors or not op.is_side) else ""
 
     def similar(self, op: Operation, anchor: str, program: Program | None) -> str:
         """Return a record that differs from a call only in its objects' state, which may hold a counter or a time.

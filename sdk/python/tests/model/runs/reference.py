@@ -131,7 +131,6 @@ class Run:
         if not self.has_crossed:
             return False
         current, everything = self.ops(self.executions[-1].version), self.ops()
-        old = self.ops(1 - self.executions[-1].version)
         recorded = [
             op for name, op in everything.items() if op["kind"] in ("step", "child") and self.records[name].earliest < math.inf
         ]
@@ -139,8 +138,8 @@ class Run:
             return True
         if any(op["id"] not in current and not op.get("kept") for op in recorded):
             return True
-        has_new_call = any(op["kind"] in ("step", "child") for op in current.values() if op["id"] not in old)
-        if has_new_call and any(op.get("edit") in ("rename", "move") for op in recorded):  # their functions no longer exist
+        has_other_edit = any(op["edit"] not in ("rename", "move", "duration") for op in programs.edits_of(self.workflow))
+        if has_other_edit and any(op.get("edit") in ("rename", "move") for op in recorded):  # their functions no longer exist
             return True
         return sum(bool(op.get("once")) for op in recorded) > 1
 
