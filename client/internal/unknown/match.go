@@ -133,7 +133,9 @@ func (m *matcher) pairTrees(old, n *node) {
 		if m.sources[n.tree[i]] == nil {
 			m.sources[n.tree[i]] = inner
 		}
-		m.taken[inner] = m.taken[inner] // adds the key, and keeps a pointer's proof
+		if _, isTaken := m.taken[inner]; !isTaken { // keeps a pointer's proof
+			m.taken[inner] = false
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -154,8 +155,8 @@ func (n *node) member(v reflect.Value, i int) reflect.Value {
 		return field
 	case n.isObject() && kind == reflect.Map:
 		key := reflect.New(reflect.MapOf(v.Type().Key(), reflect.TypeFor[bool]())) // lets package json decode any kind of key
-		quoted, _ := json.Marshal(map[string]bool{name: true})
-		if json.Unmarshal(quoted, key.Interface()) == nil && key.Elem().Len() == 1 {
+		quoted, err := json.Marshal(map[string]bool{name: true})
+		if err == nil && json.Unmarshal(quoted, key.Interface()) == nil && key.Elem().Len() == 1 {
 			return v.MapIndex(key.Elem().MapKeys()[0])
 		}
 	}
@@ -169,7 +170,7 @@ func fieldsOf(t reflect.Type) map[string][]int {
 	add = func(t reflect.Type, outer []int, seen map[reflect.Type]bool) {
 		seen[t] = true
 		for field := range t.Fields() {
-			tag, index, inner := field.Tag.Get("json"), append(outer[:len(outer):len(outer)], field.Index...), field.Type
+			tag, index, inner := field.Tag.Get("json"), append(slices.Clip(outer), field.Index...), field.Type
 			name, _, _ := strings.Cut(tag, ",")
 			if inner.Kind() == reflect.Pointer {
 				inner = inner.Elem()

@@ -172,7 +172,7 @@ func with(data []byte, additions []addition) []byte {
 		if merged, done = append(merged, data[done:a.target.end-1]...), a.target.end-1; merged[len(merged)-1] != '{' {
 			merged = append(merged, ',')
 		}
-		name, _ := json.Marshal(a.field.name) // a string always encodes
+		name, _ := json.Marshal(a.field.name) //nolint:errchkjson // a string always encodes
 		merged = fmt.Appendf(merged, "%s:%s", name, a.field.text)
 	}
 	return append(merged, data[done:]...)
@@ -184,7 +184,10 @@ func decoded(data []byte, state reflect.Type) string {
 	if json.Unmarshal(data, value) != nil {
 		return ""
 	}
-	data, _ = json.Marshal(value) // nil after an error
+	data, err := json.Marshal(value)
+	if err != nil {
+		return ""
+	}
 	return string(data)
 }
 
