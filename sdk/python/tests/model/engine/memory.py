@@ -168,7 +168,7 @@ class Process:
                 self.saw(op, self.run.inbox[0][0])
 
     def settle(self):
-        """Run the tasks until none is ready, and the engine has nothing more to do while the world stands still."""
+        """Run the tasks until none is ready, and the engine has nothing more to do until the world moves."""
         for _ in range(10 * MAX_IDLE):
             while task := next((task for task in self.tasks if not task.is_done and task.is_ready()), None):
                 task.is_ready = next(task.flow, None)
