@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import contextlib
 import io
+import itertools
 import os
 import pathlib
 import subprocess
 import sys
+import time
 import zipfile
 from typing import NamedTuple
 
@@ -20,6 +22,7 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import durable
+from hawserdb._queue import RATE
 from hawserdb.durable.journal import FORMAT
 
 
@@ -59,6 +62,26 @@ async def order(run):
         seen.append(await run.ask("Continue?"))
     return seen
 """
+LIMITED_JOBS = """
+import os, time
+from hawserdb import durable
+
+def note(*words):
+    with open(CALLS, "a") as file:
+        file.write(" ".join(map(str, words)) + "\\n")
+
+def call(run_id):
+    note("begin", run_id, os.getpid(), time.time())
+    while os.path.exists(CALLS + ".hold"):
+        time.sleep(0.01)
+    note("end", run_id, os.getpid(), time.time())
+    if os.path.exists(CALLS + ".fail"):
+        raise ValueError("rejected")
+
+@durable.workflow(name="order", limit=durable.Limit({limit}))
+def order(run):
+    run.step("call", call, run.id)
+"""
 CALLS = ["a0", "a1", "a2", "b0", "b1", "b2"]
 RESULT = ["a0", "b0", "yes", "a1", "b1", "yes", "a2", "b2", "yes"]
 
@@ -84,9 +107,9 @@ def released_package(release, tmp_path_factory):
 class Releases:
     """One program, in this process and in processes with a released package."""
 
-    def __init__(self, package, folder):
+    def __init__(self, package, folder, jobs=JOBS):
         self._folder, self._environment = folder, {**os.environ, "PYTHONPATH": str(package)}
-        source = f"CALLS = {str(folder / 'calls')!r}\n{JOBS}"
+        source = f"CALLS = {str(folder / 'calls')!r}\n{jobs}"
         (folder / "jobs.py").write_text(source)
         exec(source, names := {"__name__": "jobs"})
         self.order = names["order"]
@@ -94,12 +117,14 @@ class Releases:
     def old(self, code):
         """Run code with the released package, and return what it prints."""
         command = [sys.executable, "-c", f"import jobs\nfrom hawserdb import durable\n{code}"]
-        ended = subprocess.run(command, cwd=self._folder, env=self._environment, capture_output=True, text=True, check=False)
+        ended = subprocess.run(
+            command, cwd=self._folder, env=self._environment, capture_output=True, text=True, check=False, timeout=120
+        )
         return (ended.stdout + ended.stderr).strip()
 
     @contextlib.contextmanager
-    def old_worker(self):
-        command = [sys.executable, "-m", "hawserdb.durable", "work", "jobs"]
+    def old_worker(self, *options):
+        command = [sys.executable, "-m", "hawserdb.durable", "work", "jobs", *options]
         with subprocess.Popen(command, cwd=self._folder, env=self._environment) as process:
             try:
                 yield
@@ -166,3 +191,64 @@ def test_an_old_cancel_reaches_children(db, releases):
     with working(db, parent, child):
         until(lambda: not list(durable.list("cancelled")))
         assert "was cancelled" in idle_in("orphaned", "failed").reason
+
+
+with_limits = pytest.mark.parametrize("release", ["0.3.0"], indirect=True)
+
+
+def events_in(folder):
+    """Return the kind, run, process and time of each event of LIMITED_JOBS."""
+    (folder / "calls").touch()
+    return [line.split() for line in (folder / "calls").read_text().splitlines()]
+
+
+@with_limits
+@pytest.mark.parametrize(("limit", "interval"), [("2", 0), ("2, rate=2", 0.5)])
+def test_workers_of_both_releases_share_a_limit_across_formats(db, released_package, tmp_path, limit, interval):
+    releases = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit=limit))
+    old, new = ([f"{kind}{number}" for number in range(5)] for kind in ("old", "new"))
+    assert releases.old(f"for run in {old}: jobs.order.start(run)") == ""
+    for run in new:
+        releases.order.start(run)
+    (tmp_path / "calls.hold").touch()
+    with releases.old_worker("--threads", "1", "--ttl", "60"):
+        until(lambda: events_in(tmp_path))
+        with working(db, releases.order, threads=4):
+            try:
+                until(lambda: len(events_in(tmp_path)) >= 2)
+                until(lambda: sum(queue["limited"] for queue in db.call("GET", "queues").json()["queues"]) == 8)
+            finally:
+                freed_at = time.time()
+                (tmp_path / "calls.hold").unlink()
+            until(lambda: all(durable.status(run).state == "done" for run in old + new))
+    events = events_in(tmp_path)
+    _, runs, processes, times = zip(*(event for event in events if event[0] == "begin"), strict=True)
+    assert sorted(runs) == new + old
+    assert processes[0] != processes[1]
+    assert max(itertools.accumulate(1 if kind == "begin" else -1 for kind, *_ in events)) == 2
+    for number, began_at in enumerate(sorted(map(float, times[2:]))):  # a busy machine can only delay a step
+        assert began_at - freed_at >= (number - 0.1) * interval
+
+
+@with_limits
+def test_a_retry_needs_no_second_start_after_an_old_worker_has_queued_it_again(db, released_package, tmp_path):
+    daily = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit="1, rate=1, per=86400")).order
+    releases = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit="1, rate=1"))
+    (tmp_path / "calls.fail").touch()
+    assert "rejected" in releases.old("jobs.order.run('a')")
+    (tmp_path / "calls.fail").unlink()
+    durable.retry("a")
+    assert RATE in db.agent("runs/a").show().version.labels
+    work_once = """
+from hawserdb import Hawser
+from hawserdb.durable.worker import Worker
+worker = Worker(Hawser(), {"order": jobs.order}, 1, ttl=60)
+handle = worker._continue
+worker._continue = lambda *args: (handle(*args), worker.stop())[0]
+worker.run()
+"""
+    assert releases.old(work_once) == ""
+    assert RATE not in db.agent("runs/a").show().version.labels
+    assert len(events_in(tmp_path)) == 2
+    with working(db, daily):  # a second start would take a day
+        idle_in("a", "done")
