@@ -5,10 +5,13 @@
 
 from __future__ import annotations
 
+import collections
 import copy
 import dataclasses
+import enum
 import json
 import threading
+import uuid
 from dataclasses import dataclass, field
 
 import pydantic
@@ -134,6 +137,33 @@ def test_a_former_name_that_a_model_reads_does_not_override_the_step():
 
     stored = {"login": "ada", "age": 36, "tasks": [A]}
     assert saved(User, stored, change) == {"name": "bob", "age": 36, "tasks": [{**A, "done": True}]}
+
+
+@pytest.mark.parametrize(
+    ("kind", "wrap", "pick"),
+    [
+        (dict[int, Task], lambda one: {"7": one}, lambda tasks: tasks[7]),
+        (dict[uuid.UUID, Task], lambda one: {str(uuid.UUID(int=7)): one}, lambda tasks: tasks[uuid.UUID(int=7)]),
+        (dict[enum.Enum("Day", {"MONDAY": "mon"}), Task], lambda one: {"mon": one}, lambda tasks: next(iter(tasks.values()))),
+        (collections.deque[Task], lambda one: [B, one], lambda tasks: tasks[1]),
+        (pydantic.RootModel[list[Task]], lambda one: [B, one], lambda tasks: tasks.root[1]),
+        (pydantic.RootModel[dict[str, Task]], lambda one: {"root": one, "b": B}, lambda tasks: tasks.root["root"]),
+    ],
+)
+@pytest.mark.parametrize("name", ["tasks", "allTasks"])
+def test_a_change_in_place_keeps_fields_in_the_containers_of_a_model(kind, wrap, pick, name):
+    config = pydantic.ConfigDict(serialize_by_alias=name != "tasks")
+    model = pydantic.create_model("Model", __config__=config, tasks=(kind, pydantic.Field(alias=name)))
+    found = saved(model, {name: wrap(A)}, lambda state: setattr(pick(state.tasks), "done", True))
+    assert found == {name: wrap({**A, "done": True})}
+
+
+def test_a_change_that_a_kept_alias_would_undo_is_not_saved():
+    class Account(pydantic.BaseModel):
+        paid: int = pydantic.Field(alias="amountPaid")
+
+    with pytest.raises(HawserError, match=r"state\.amountPaid, .* such as an alias"):
+        saved(Account, {"amountPaid": 0}, lambda account: setattr(account, "paid", 5))
 
 
 def test_a_state_without_unknown_fields_is_not_examined_at_saves(hawser, agent, monkeypatch):

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import enum
 import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
@@ -90,6 +91,8 @@ class UnknownFields:
 
         # A validator may read a field under a former name. That field is not unknown, and would override the step's value.
         merged, expected = with_fields(fields), self._decoded(data)
+        if expected is None and self._decoded(merged) not in (None, data):
+            raise _ambiguous(*next(iter(fields)), "the class reads a field that it does not write, such as an alias")
         if expected is None or self._decoded(merged) == expected:
             return merged
         ignored = [group for group in fields if self._decoded(with_fields([group])) in (expected, None)]
@@ -116,23 +119,30 @@ def _ambiguous(path: Path, name: str, reason: str) -> HawserError:
     )
 
 
-def _member(instance: Any, key: str | int, size: int) -> Any:
-    """Return the part of a Python object that was encoded under a key or an index, or None."""
-    if isinstance(key, int):
-        return instance[key] if isinstance(instance, (list, tuple)) and len(instance) == size else None
+def _members(instance: Any, value: Any) -> dict[Any, Any]:
+    """Return the parts of a Python object by their keys or indexes in ``value``, its JSON. A part may be missing."""
+    if getattr(type(instance), "__pydantic_root_model__", False):
+        return _members(instance.root, value)
+    if isinstance(value, list):
+        is_encoded = isinstance(instance, (list, tuple, collections.deque)) and len(instance) == len(value)
+        return dict(enumerate(instance)) if is_encoded else {}
     if isinstance(instance, dict):
-        return instance.get(key)
+        return {str(key.value if isinstance(key, enum.Enum) else key): item for key, item in instance.items()}
     if dataclasses.is_dataclass(instance):
-        return getattr(instance, key, None)
-    return getattr(instance, "__dict__", {}).get(key)  # a computed field of a model creates a new object
+        return {field.name: getattr(instance, field.name, None) for field in dataclasses.fields(instance)}
+    members: dict[str, Any] = getattr(instance, "__dict__", {})  # a computed field of a model creates a new object
+    if getattr(type(instance), "model_config", {}).get("serialize_by_alias"):
+        return {field.serialization_alias or name: members.get(name) for name, field in type(instance).model_fields.items()}
+    return members
 
 
 def _objects(value: Any, instance: Any, path: Path) -> list[_Object]:
     """Return the objects in the JSON value of an instance. Each object precedes the objects in it."""
     found = [_Object(path, value, instance, json.dumps(value))] if isinstance(value, dict) else []
+    members = _members(instance, value)
     for key, item in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
         if isinstance(item, (dict, list)):
-            found += _objects(item, _member(instance, key, len(value)), (*path, key))
+            found += _objects(item, members.get(key), (*path, key))
     if isinstance(value, dict):
         found[0].tree = found
     return found
@@ -151,8 +161,9 @@ def _compare(stored: Any, known: Any, instance: Any, path: Path, *, is_in_model:
         pairs = [(name, stored[name], value) for name, value in known.items() if name in stored]
     elif isinstance(stored, list) and isinstance(known, list):
         pairs = zip(range(len(known)), _sources(stored, known, path), known, strict=False)
+    members = _members(instance, known)
     for key, before, after in pairs:
-        yield from _compare(before, after, _member(instance, key, len(known)), (*path, key), is_in_model=is_in_model)
+        yield from _compare(before, after, members.get(key), (*path, key), is_in_model=is_in_model)
 
 
 def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
