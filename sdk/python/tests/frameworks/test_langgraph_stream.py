@@ -17,6 +17,7 @@ import pytest
 from graphs import at
 from langchain_core.messages import AIMessage, RemoveMessage
 from langgraph.channels.delta import DeltaChannel
+from langgraph.channels.topic import Topic
 from langgraph.channels.transcript import TranscriptChannel
 from langgraph.func import entrypoint, task
 from langgraph.graph import START, MessagesState, StateGraph, add_messages
@@ -113,8 +114,25 @@ def test_follows_the_edits_of_another_process(saver, channel, durability):
 def test_shows_messages_of_any_form_and_size(saver):
     blocks = [{"type": "reasoning", "reasoning": "hm"}, {"type": "text", "text": "c"}]
     messages = [{"role": "assistant", "content": "a"}, ("ai", "b"), AIMessage(blocks), AIMessage(""), {}, AIMessage("🪢" * 99_999)]
+    messages.append({"role": "assistant", "content": "", "tool_calls": ["malformed"]})
     chain(saver, lambda _: {"messages": messages}, channel=operator.add).invoke(QUESTION, at())
     assert page(saver) == ["a", "b", "c", "🪢" * 99_999]
+
+
+@pytest.mark.parametrize("channel", [add_messages, operator.iadd, DeltaChannel(add_batches), TranscriptChannel])
+def test_follows_a_thread_whose_input_has_no_messages(saver, channel):
+    chain(saver, lambda state: says("blocked")(state) and None, channel=channel).invoke({"text": "Write!"}, at())
+    assert page(saver) == []
+    builder = chain(None, lambda _: {"messages": [AIMessage("a", id="1")]}, channel=channel).builder
+    graph = builder.add_node("ask", lambda _: interrupt("Sure?")).add_edge(START, "ask").compile(saver)
+    graph.invoke({"text": "Write!"}, at())
+    assert page(saver) == [answer.text for answer in answers(graph)] == ["a"]
+
+
+def test_a_channel_that_becomes_empty_does_not_fail_the_run(saver):
+    graph = chain(saver, lambda _: {"messages": [AIMessage("a")]}, lambda _: None, channel=Topic(object))
+    graph.invoke(QUESTION, at(), durability="sync")
+    assert (chunks(saver), page(saver)) == (["a"], [])
 
 
 def test_a_new_process_reads_a_long_stream_and_repeats_nothing(saver):

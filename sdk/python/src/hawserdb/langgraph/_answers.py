@@ -9,6 +9,7 @@ import contextlib
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, convert_to_messages
+from langgraph._internal._typing import MISSING
 from langgraph.channels.base import BaseChannel
 from langgraph.channels.delta import DeltaChannel
 
@@ -50,7 +51,7 @@ def answers_in(value: object) -> list[Answer] | None:
 def _message(item: Any) -> BaseMessage | None:
     """Return an item as a message. Reducers other than ``add_messages`` keep dicts and pairs. A string has no role."""
     if isinstance(item, (dict, list, tuple)):
-        with contextlib.suppress(ValueError, TypeError, LookupError, NotImplementedError):
+        with contextlib.suppress(Exception):  # LangChain raises errors of many types for a malformed message
             return convert_to_messages([item])[0]
     return item if isinstance(item, BaseMessage) else None
 
@@ -68,8 +69,8 @@ def load_messages(saver: HawserSaver, place: Place, record: Record, spec: object
         channel = delta = spec.from_checkpoint(history.get("seed", []))
         delta.replay_writes(history["writes"])
     else:
-        return None
-    value = channel.get()
+        channel = spec.from_checkpoint(MISSING)
+    value = channel.get() if channel.is_available() else None
     if with_writes and (writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]):
         with contextlib.suppress(Exception):  # writes that the reducer rejects fail the run, and never join the thread
             channel.update(writes)
