@@ -25,14 +25,14 @@ interface Pregel {
 export class Breakpoints {
   /** The sides on which the call has replaced the compiled breakpoints. */
   readonly overrides: Side[];
-  /** The tags that the graph adds to every run. */
-  readonly graphTags: string[];
+  /** The config from `withConfig`, which the graph adds to every run. */
+  readonly defaults: RunnableConfig;
   readonly #nodes: object;
   readonly #lists: { [side in Side]: "*" | string[] };
 
   constructor(graph: Pregel, overrides: Side[], lists: { [side in Side]: "*" | string[] }) {
     this.overrides = overrides;
-    this.graphTags = graph.config?.tags ?? [];
+    this.defaults = graph.config ?? {};
     this.#nodes = graph.nodes;
     this.#lists = lists;
   }

@@ -58,6 +58,8 @@ export interface Request {
   context_type?: string;
   /** The keys of `configurable` and `metadata` whose values are not stored. */
   omitted?: { configurable?: string[]; metadata?: string[] };
+  /** The values that are not stored, and with which the call has replaced defaults of the graph: "SECTION.KEY" or "context". */
+  replaced?: string[];
   /** If the run started at an explicit checkpoint, the id before which its subgraphs look up their memory. */
   replay?: string;
 }
@@ -66,6 +68,11 @@ export interface Request {
 export async function requestOf(given: RunConfig, codec: Codec): Promise<Request> {
   const config: NonNullable<Request["config"]> = {};
   const request: Request = { id: randomBytes(6).toString("hex"), config };
+  const breakpoints = breakpointsOf(given);
+  const defaults: RunConfig = breakpoints?.defaults ?? {};
+  const noteReplaced = (name: string, value: unknown, fallback: unknown) => {
+    if (fallback !== undefined && value !== fallback) request.replaced = [...(request.replaced ?? []), name];
+  };
   for (const [name, option] of Object.entries(options)) if (given[option]) config[name] = given[option];
   for (const section of sections) {
     for (const [key, value] of Object.entries(given[section] ?? {})) {
@@ -75,12 +82,12 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
         config[section] = { ...config[section], [key]: value };
       } else if (key !== "thread_id") {
         request.omitted = { ...request.omitted, [section]: [...(request.omitted?.[section] ?? []), key] };
+        noteReplaced(`${section}.${key}`, value, defaults[section]?.[key]);
       }
     }
   }
-  const breakpoints = breakpointsOf(given);
   if (!breakpoints) request.unknown_breakpoints = true;
-  const tags = given.tags?.filter((tag) => !breakpoints?.graphTags.includes(tag));
+  const tags = given.tags?.filter((tag) => !defaults.tags?.includes(tag));
   if (tags?.length) config.tags = tags;
   const durability = given.durability ?? (given.checkpointDuring === false ? "exit" : undefined);
   if (durability) request.durability = durability;
@@ -92,6 +99,7 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
   if (given.context != null) {
     request.context_type = "dict";
     if (codec.storesContext && (await survives(codec, given.context))) request.context = given.context;
+    else noteReplaced("context", given.context, defaults.context);
   }
   return request;
 }
@@ -126,26 +134,38 @@ export function configFor(request: Request, thread: string): RunnableConfig {
 
 /** Gives a request's arguments to a starting run, or throws `CannotResume`. The run's own values and context have priority. */
 export function restore(request: Request, config: RunConfig, isSecret: boolean): void {
+  const breakpoints = breakpointsOf(config);
+  const defaults: RunConfig = breakpoints?.defaults ?? {};
+  const isBare = config.configurable?.[resumedKey] === undefined; // the config is not from configFor, so defaults fill its gaps
+  const isMissing = (name: string, value: unknown, fallback: unknown, isStored: boolean) =>
+    value === undefined || (value === fallback && (isStored ? isBare : request.replaced?.includes(name)));
+  const lacks = (section: (typeof sections)[number], key: string, isStored: boolean) =>
+    isMissing(`${section}.${key}`, config[section]?.[key], defaults[section]?.[key], isStored);
   for (const section of sections) {
-    const key = request.omitted?.[section]?.find((key) => config[section]?.[key] === undefined);
+    const key = request.omitted?.[section]?.find((key) => lacks(section, key, false));
     if (key !== undefined) {
       const name = isSecret ? "a key" : JSON.stringify(key.slice(0, 100));
       throw new CannotResume(`the value of ${name} in ${section} is not stored, because it is an object or may be a secret`);
     }
   }
-  if (request.context_type && config.context == null) {
+  if (
+    request.context_type &&
+    isMissing("context", config.context ?? undefined, defaults.context, request.context !== undefined)
+  ) {
     if (request.context === undefined) throw new CannotResume("the run had a context, which is not stored");
     config.context = request.context;
   }
-  const breakpoints = breakpointsOf(config);
   for (const side of sides) {
     const names = request.breakpoints?.[side] ?? [];
     if (breakpoints) breakpoints.add(side, names);
-    else if (request.overrides?.includes(side) && config.configurable?.[resumedKey] === undefined) {
+    else if (request.overrides?.includes(side) && isBare) {
       throw new CannotResume("the run had breakpoints, and the resumed run has neither its config nor a tracked graph");
     }
   }
-  for (const section of sections) config[section] = { ...request.config?.[section], ...config[section] };
+  for (const section of sections) {
+    const stored = Object.entries(request.config?.[section] ?? {}).filter(([key]) => lacks(section, key, true));
+    config[section] = { ...config[section], ...Object.fromEntries(stored) };
+  }
   for (const [name, option] of Object.entries(options)) {
     if (request.config?.[name] !== undefined) Object.assign(config, { [option]: request.config[name] });
   }

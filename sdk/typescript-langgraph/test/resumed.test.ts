@@ -130,6 +130,21 @@ it.each([
   expect(calls).toEqual(["work", "work"]);
 });
 
+it.each([
+  ["apiKey", { apiKey: "own" }, {}],
+  ["context", {}, { context: { user: "own" } }],
+])("does not replace the call's %s with a default of the graph", async (reason, values, options) => {
+  const [saver, seen] = [saverWith(), [] as unknown[]];
+  const work = (_: unknown, { configurable, context }: Any) => void seen.push([configurable.apiKey, configurable.dry, context]);
+  const defaults = { configurable: { apiKey: "shared", dry: false }, context: { user: "shared" } };
+  const graph = saver.track(chain({ work: dies(work) }, { checkpointer: saver }).withConfig(defaults));
+  await crash(graph.invoke({ log: [] }, { ...at, ...options, configurable: { thread_id: "t", dry: true, ...values } }));
+  await expect(takeOver(saver, graph)).rejects.toThrow(reason);
+  await crash(Promise.resolve());
+  await takeOver(saver, graph, { ...options, configurable: { thread_id: "t", ...values } });
+  expect(seen).toEqual([seen[0], seen[0]]);
+});
+
 it("declines a thread of release 0.3.0", async () => {
   const saver = saverWith();
   const graph = saver.track(chain({ work: dies(note("work")) }, { checkpointer: saver }));

@@ -140,6 +140,25 @@ def test_declines_unless_the_program_passes_what_is_not_stored(saver, given):
     assert calls == ["work", "work"]
 
 
+@pytest.mark.parametrize(("key", "default", "given"), [("tools", ("read", "pay"), ("read",)), ("__key", "shared", "own")])
+def test_a_default_of_the_graph_does_not_replace_a_value_of_the_call(saver, key, default, given):
+    seen, pool = [], object()
+
+    def work(_):
+        seen.append([get_config()["configurable"][name] for name in (key, "dry_run", "pool")])
+        if len(seen) == 1:
+            raise SystemExit
+
+    graph = chain({"work": work}, saver).with_config(configurable={key: default, "dry_run": False, "pool": pool})
+    crash(graph, {"messages": []}, at(dry_run=True, **{key: given}))
+    with pytest.raises(CannotResume, match=key):
+        take_over(saver, graph)
+    make_due(saver)
+    for _ in saver.unfinished():
+        graph.invoke(None, at(**{key: given}))
+    assert seen == [[given, True, pool]] * 2
+
+
 def test_declines_a_thread_of_an_earlier_release_and_a_lost_breakpoint(saver):
     calls = []
     graph = chain({"draft": node(calls, "draft", dies=True), "pay": node(calls, "pay")}, saver)

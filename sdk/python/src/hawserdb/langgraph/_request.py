@@ -56,6 +56,8 @@ class Request:
     """The name of the context's class, if the run had a context. ``context`` is None unless it is stored."""
     omitted: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The keys of ``configurable`` and ``metadata`` whose values are not stored."""
+    replaced: Sequence[str] = ()
+    """The omitted values with which the call has replaced defaults of the graph, as "SECTION.KEY"."""
     replay: str = ""
     """If the run started at an explicit checkpoint, the id before which its subgraphs look up their memory."""
 
@@ -83,6 +85,12 @@ class Request:
             context=context if store_context and _survives(serde, context) else None,
             context_type="" if context is None else type(context).__qualname__,
             omitted=omitted,
+            replaced=[
+                f"{section}.{key}"
+                for section, keys in omitted.items()
+                for key in keys
+                if loop.has_default(section, key) and not loop.uses_default(section, key)
+            ],
         )
 
     @classmethod
@@ -128,7 +136,7 @@ class Request:
         """Give the request's arguments to a starting run, or raise CannotResume. The run's own values and context have priority."""
         config = loop.config
         for section, keys in self.omitted.items():
-            if key := next((key for key in keys if key not in map(str, config.get(section, {}))), None):
+            if key := next((key for key in keys if not self._is_supplied(loop, section, key)), None):
                 name = "a key" if is_secret else repr(key[:100])
                 raise CannotResume(f"the value of {name} in {section} is not stored, because it is an object or may be a secret")
         for name in (name for names in self.breakpoints.values() for name in names):
@@ -140,14 +148,21 @@ class Request:
             if type(self.context).__qualname__ != self.context_type:
                 raise CannotResume(f"the run's context is no longer a valid {self.context_type[:100]}")
             loop.context = self.context
+        is_bare = RESUMED_ID not in config["configurable"]  # the config is not from config_for, so defaults fill its gaps
         for section in SECTIONS:
             for key, value in self.config.get(section, {}).items():
-                if key not in config[section]:
+                if key not in config[section] or (is_bare and loop.uses_default(section, key)):
                     loop.configure(key, value, section)
         config.update({key: self.config[key] for key in OPTIONS if key in self.config})
         for side in SIDES:
             own = () if side in self.overrides and not loop.overrides_breakpoints(side) else loop.breakpoints(side)
             loop.set_breakpoints(side, [*self.breakpoints.get(side, ()), *own])
+
+    def _is_supplied(self, loop: Loop, section: str, key: str) -> bool:
+        """Report whether a starting run has a value for an omitted key. A default that the request has replaced does not count."""
+        if f"{section}.{key}" in self.replaced and loop.uses_default(section, key):
+            return False
+        return key in map(str, loop.config.get(section, {}))
 
 
 def is_by_id(answer: object) -> bool:

@@ -89,6 +89,17 @@ class Loop:
         """The run's tags, without those that the graph adds to every run."""
         return [tag for tag in self.config.get("tags", ()) if tag not in self._graph_config.get("tags", ())]
 
+    def has_default(self, section: str, key: str) -> bool:
+        """Report whether the graph has a value from ``with_config`` for a key of ``configurable`` or ``metadata``."""
+        return key in (self._graph_config.get(section) or {})
+
+    def uses_default(self, section: str, key: str) -> bool:
+        """Report whether the run's value for a key is the graph's value from ``with_config``."""
+        if not self.has_default(section, key):
+            return False
+        value, default = self.config[section].get(key), self._graph_config[section][key]
+        return value is default or (type(value) is type(default) is str and value == default)
+
     @property
     def context(self) -> object:
         """The run's context, or None."""
