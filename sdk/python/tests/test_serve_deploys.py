@@ -158,6 +158,13 @@ def test_a_change_in_place_keeps_fields_in_the_containers_of_a_model(kind, wrap,
     assert found == {name: wrap({**A, "done": True})}
 
 
+def test_an_object_that_was_stored_under_an_alias_keeps_its_fields():
+    class Plan(pydantic.BaseModel, populate_by_name=True):
+        task: Task = pydantic.Field(alias="nextTask")
+
+    assert saved(Plan, {"nextTask": A}, lambda plan: setattr(plan.task, "done", True)) == {"task": {**A, "done": True}}
+
+
 def test_a_change_that_a_kept_alias_would_undo_is_not_saved():
     class Account(pydantic.BaseModel):
         paid: int = pydantic.Field(alias="amountPaid")

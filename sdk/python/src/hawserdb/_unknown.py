@@ -158,7 +158,9 @@ def _compare(stored: Any, known: Any, instance: Any, path: Path, *, is_in_model:
         unknown = {name: value for name, value in stored.items() if name not in known}
         if unknown and (is_in_model or not isinstance(instance, dict)):
             yield path, unknown
-        pairs = [(name, stored[name], value) for name, value in known.items() if name in stored]
+        fields = getattr(type(instance), "model_fields", {})  # another writer may have stored a field under its alias
+        by_name = stored | {name: stored[field.alias] for name, field in fields.items() if field.alias in unknown}
+        pairs = [(name, by_name[name], value) for name, value in known.items() if name in by_name]
     elif isinstance(stored, list) and isinstance(known, list):
         pairs = zip(range(len(known)), _sources(stored, known, path), known, strict=False)
     members = _members(instance, known)
