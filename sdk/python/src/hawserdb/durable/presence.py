@@ -32,7 +32,7 @@ class Presence:
     """Holds one lock for each workflow."""
 
     def __init__(self, hawser: Hawser, workflows: Iterable[str]) -> None:
-        self._hawser, self._names = hawser, {lock_of(workflow) for workflow in workflows}
+        self._hawser, self._names = hawser, dict.fromkeys(map(lock_of, workflows))
         self._holds: dict[str, Hold] = {}
 
     def renew(self) -> None:
