@@ -20,22 +20,22 @@ HEAD = """\
 """  # noqa: E501
 # The documented modules, in the order of the page.
 EXPORTED = (
-    "client",
-    "agent",
-    "run",
-    "serve",
-    "message",
-    "several",
-    "votes",
-    "health",
-    "calls",
-    "registry",
-    "watch",
-    "streams",
-    "hold",
-    "version",
-    "errors",
-    "aio",
+    "_client/client",
+    "_store/agent",
+    "_agents/run",
+    "_agents/serve",
+    "_store/message",
+    "_store/several",
+    "_agents/votes",
+    "_workers/health",
+    "_tasks/calls",
+    "_agents/registry",
+    "_store/watch",
+    "_store/streams",
+    "_leases/hold",
+    "_base/version",
+    "_base/errors",
+    "_client/aio",
 )
 APART = {
     "durable": tuple(

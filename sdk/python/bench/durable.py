@@ -53,7 +53,7 @@ def body(number: int) -> list[float]:
 def hawser_engine(workers: int) -> Engine:
     """Define the workflow for Hawser, and start some workers with a client each."""
     from hawserdb import Hawser, durable
-    from hawserdb._http import Transport
+    from hawserdb._transport.http import Transport
     from hawserdb.durable.worker import Worker
 
     @durable.workflow(name="flow")

@@ -14,8 +14,12 @@ import time
 import pytest
 from wait import until
 
-from hawserdb import AsyncHawser, Done, Hawser, _hang, _scheduler, durable, hold, question, testing
-from hawserdb._http import Transport
+from hawserdb import AsyncHawser, Done, Hawser, durable, testing
+from hawserdb._agents import question
+from hawserdb._leases import hold
+from hawserdb._tasks import hang as _hang
+from hawserdb._tasks import scheduler as _scheduler
+from hawserdb._transport.http import Transport
 
 AGENTS = 1000
 MAX_THREADS = 2 * _scheduler.MAX_WORKERS + 10

@@ -17,8 +17,9 @@ from typing import Any
 
 import pytest
 
-from hawserdb import Agent, CallFailed, CallPolicy, Done, Invalid, NotDone, calls, testing
-from hawserdb.transient import is_transient, retry_after
+from hawserdb import Agent, CallFailed, CallPolicy, Done, Invalid, NotDone, testing
+from hawserdb._base.transient import is_transient, retry_after
+from hawserdb._tasks import calls
 
 
 def answer(status: int, retry_after: str = "") -> Exception:

@@ -24,9 +24,9 @@ from runs import idle_in
 from wait import until
 
 from hawserdb import Hawser, HawserError, durable
-from hawserdb._clock import ClusterClock, now
-from hawserdb._http import Transport
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
+from hawserdb._transport.clock import ClusterClock, now
+from hawserdb._transport.http import Transport
 from hawserdb.durable import resume
 from hawserdb.durable.policy import Policy
 from model.node import Node

@@ -16,7 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from hawserdb import AsyncHawser, Hawser, Invalid, Unavailable, _scheduler
+from hawserdb import AsyncHawser, Hawser, Invalid, Unavailable
+from hawserdb._tasks import scheduler as _scheduler
 
 seen: list[str] = []
 

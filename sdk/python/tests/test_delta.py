@@ -13,7 +13,7 @@ from relay import Relay
 from seed import chosen_seed
 
 from hawserdb import Agent, Hawser, testing
-from hawserdb._delta import CONTENT_TYPE, apply, common_prefix, copies_at, encode
+from hawserdb._codec.delta import CONTENT_TYPE, apply, common_prefix, copies_at, encode
 
 MESSAGES = [{"n": n, "text": random.Random(n).randbytes(100).hex()} for n in range(200)]
 BASE = json.dumps({"step": 1, "messages": MESSAGES, "mood": "calm"}).encode()

@@ -22,8 +22,8 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import AsyncHawser, Invalid, NotDone, durable
-from hawserdb._context import TrackedStep
-from hawserdb.calls import in_thread
+from hawserdb._adapters.context import TrackedStep
+from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import control, replay
 
 calls = []

@@ -13,10 +13,11 @@ from outside import working
 from runs import idle_in
 from wait import until
 
-from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, _batch, durable
-from hawserdb._http import Transport
-from hawserdb._queue import Claimer, Topic, postpone
-from hawserdb.errors import from_problem
+from hawserdb import Conflict, Hawser, OutcomeUnknown, Unavailable, durable
+from hawserdb._base.errors import from_problem
+from hawserdb._store import batch as _batch
+from hawserdb._transport.http import Transport
+from hawserdb._workers.queue import Claimer, Topic, postpone
 
 
 @pytest.fixture

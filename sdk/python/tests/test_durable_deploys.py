@@ -12,7 +12,7 @@ import itertools
 import pytest
 
 from hawserdb import durable
-from hawserdb._values import Values
+from hawserdb._codec.values import Values
 from hawserdb.durable import replay
 from hawserdb.durable.execution import Clock
 from hawserdb.durable.stopped import Stopped

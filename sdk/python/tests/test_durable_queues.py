@@ -19,10 +19,11 @@ from outside import working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Hawser, HawserError, Invalid, _queue, durable
-from hawserdb._http import Transport
-from hawserdb._queue import Claimer
-from hawserdb.calls import in_thread
+from hawserdb import Hawser, HawserError, Invalid, durable
+from hawserdb._tasks.calls import in_thread
+from hawserdb._transport.http import Transport
+from hawserdb._workers import queue as _queue
+from hawserdb._workers.queue import Claimer
 from hawserdb.durable import execution
 from hawserdb.durable.capacity import Capacity, Job
 

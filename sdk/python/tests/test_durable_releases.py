@@ -22,7 +22,7 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import durable
-from hawserdb._queue import RATE
+from hawserdb._workers.queue import RATE
 from hawserdb.durable.journal import FORMAT
 
 

@@ -18,7 +18,7 @@ from outside import working
 from wait import until
 
 from hawserdb import Hawser, Invalid, durable, testing
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import inspection
 from hawserdb.durable.presence import Presence, lock_of
 from hawserdb.durable.run import Stopped

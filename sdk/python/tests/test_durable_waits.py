@@ -20,7 +20,7 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import execution, inspection
 from hawserdb.durable.__main__ import work
 from hawserdb.durable.worker import Worker

@@ -29,9 +29,9 @@ from hawserdb import (
     HawserError,
     NotDone,
     TooLarge,
-    _receipt,
     testing,
 )
+from hawserdb._store import receipt as _receipt
 
 
 def never() -> None:

@@ -9,7 +9,7 @@ import pathlib
 from hawserdb import _engine
 
 ALLOWED = {"__future__", "abc", "bisect", "collections", "dataclasses", "enum", "functools", "hashlib", "heapq", "itertools"}
-ALLOWED |= {"collections.abc", "math", "typing", "..errors"}
+ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors"}
 
 
 def test_the_engine_imports_no_threads_clocks_randomness_or_io():

@@ -21,8 +21,10 @@ from typing import Any
 import pytest
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, _hang, health, probe, serve_probes, testing
-from hawserdb._hang import HangDetector
+from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, probe, serve_probes, testing
+from hawserdb._tasks import hang as _hang
+from hawserdb._tasks.hang import HangDetector
+from hawserdb._workers import health
 
 
 @pytest.fixture(autouse=True)

@@ -13,7 +13,8 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, hold, testing
+from hawserdb import Agent, Busy, Fenced, Hawser, OwnershipLost, testing
+from hawserdb._leases import hold
 
 
 def test_one_owner_at_a_time(hawser: testing.Server, agent: Agent) -> None:

@@ -19,8 +19,8 @@ from relay import Relay, impatient
 from wait import until
 
 from hawserdb import Agent, AsyncHawser, Conflict, Hawser, HawserError, OutcomeUnknown, Unavailable, Watch, testing
-from hawserdb._http import Interrupt
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
+from hawserdb._transport.http import Interrupt
 
 
 def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, agent: Agent) -> None:
@@ -244,7 +244,7 @@ def test_close_in_a_forked_child_leaves_the_watch_of_the_parent(hawser, agent):
 
 @pytest.mark.parametrize("phase", ["connect", "handshake", "backoff"])
 def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
-    monkeypatch.setattr("hawserdb._http.MIN_BACKOFF", 1000)
+    monkeypatch.setattr("hawserdb._transport.http.MIN_BACKOFF", 1000)
     interrupt = Interrupt(time.monotonic)
     with socket.socket() as server, socket.socket() as first:
         server.bind(("127.0.0.1", 0))
@@ -261,7 +261,7 @@ def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
 
 
 def test_a_burst_of_calls_leaves_a_limited_number_of_connections(hawser, monkeypatch):
-    monkeypatch.setattr("hawserdb._endpoint.MAX_IDLE", 2)
+    monkeypatch.setattr("hawserdb._transport.endpoint.MAX_IDLE", 2)
     with Relay(hawser.url) as relay, Hawser(relay.url, timeout=120) as client, ThreadPoolExecutor(5) as pool:
         relay.on_request = threading.Barrier(5, timeout=120).wait
         list(pool.map(lambda _: client.call("GET", "agents"), range(5)))

@@ -11,8 +11,8 @@ from urllib.parse import quote, urlencode
 import pytest
 
 from hawserdb import Invalid
-from hawserdb._http import _target
-from hawserdb._http1 import MAX_HEAD, Response, request_head
+from hawserdb._transport.http import _target
+from hawserdb._transport.http1 import MAX_HEAD, Response, request_head
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"

@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 from hawserdb import Agent
-from hawserdb.version import filter_of
+from hawserdb._base.version import filter_of
 
 LABELS = [
     {"a=b": "c"},

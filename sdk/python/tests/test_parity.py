@@ -10,7 +10,7 @@ import pytest
 import released
 
 import hawserdb
-from hawserdb import aio
+from hawserdb._client import aio
 
 NAMES = ["Agent", "Hawser", "Owned", "ServeTurn", "Service", "StreamReader", "Transaction", "Turn", "Watch"]
 ONLY_SYNC = {"Transaction": set(dir(MutableMapping))}  # t[name] cannot be awaited: both classes have load and save

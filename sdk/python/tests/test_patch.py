@@ -21,9 +21,10 @@ from decimal import Decimal
 
 import pytest
 
-from hawserdb import Invalid, _patch
-from hawserdb._snapshot import Reader, Snapshot
-from hawserdb._values import Values
+from hawserdb import Invalid
+from hawserdb._codec import patch as _patch
+from hawserdb._codec.snapshot import Reader, Snapshot
+from hawserdb._codec.values import Values
 
 SECRET = "a password that no tool changes"
 Point = collections.namedtuple("Point", "x tags")

@@ -12,7 +12,7 @@ from relay import impatient
 from wait import until
 
 from hawserdb import Hawser, HawserError, Invalid, testing
-from hawserdb._http import Transport
+from hawserdb._transport.http import Transport
 from hawserdb.dev import binary
 
 

@@ -17,7 +17,8 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, CallFailed, Hawser, HawserError, Instance, Invalid, registry, testing
+from hawserdb import Agent, AsyncHawser, CallFailed, Hawser, HawserError, Instance, Invalid, testing
+from hawserdb._agents import registry
 
 KEYS = "bcccbbccbbac"  # the instances of the keys 0 to 11
 

@@ -22,7 +22,7 @@ import pytest
 from wait import until
 
 from hawserdb import Busy, Hawser, testing
-from hawserdb._lease import COVERED, Slot
+from hawserdb._leases.lease import COVERED, Slot
 from hawserdb.dev import binary
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the tests find processes in /proc")
@@ -147,7 +147,7 @@ asyncio.run(main())
 
 REPLACED = """
 import time
-from hawserdb._renewer import renewer
+from hawserdb._leases.renewer import renewer
 def replace(lock):
     first = renewer._running[0]
     os.kill(first.pid, signal.SIGKILL)
@@ -192,7 +192,7 @@ PATCHES = {
 
 GREEN = """
 import subprocess, threading, time
-from hawserdb._renewer import renewer
+from hawserdb._leases.renewer import renewer
 spawn = renewer._spawn
 renewer._spawn = lambda: (time.sleep(0.3), spawn())  # the main greenlet gets its lock during this start
 def other():

@@ -9,8 +9,9 @@ import threading
 import pytest
 from test_calls import Clock
 
-from hawserdb import Hawser, HawserError, _http
-from hawserdb.transient import retry_after
+from hawserdb import Hawser, HawserError
+from hawserdb._base.transient import retry_after
+from hawserdb._transport import http as _http
 
 PROXY = (429, {"Retry-After": "3"})
 

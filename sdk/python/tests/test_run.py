@@ -35,8 +35,8 @@ from hawserdb import (
     dev,
     testing,
 )
-from hawserdb._waits import block
-from hawserdb.run import Runner, is_transient
+from hawserdb._agents.run import Runner, is_transient
+from hawserdb._tasks.waits import block
 
 EXAMPLE = pathlib.Path(__file__).parents[1] / "examples/researcher.py"
 

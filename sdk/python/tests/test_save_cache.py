@@ -17,9 +17,14 @@ import pytest
 from relay import Relay
 from seed import chosen_seed
 
-from hawserdb import Done, Hawser, Invalid, _delta, _identity, _layout, _save_cache, _state
-from hawserdb._crc32c import crc32c
-from hawserdb._save_cache import SaveCache
+from hawserdb import Done, Hawser, Invalid
+from hawserdb._codec import delta as _delta
+from hawserdb._codec import identity as _identity
+from hawserdb._codec import layout as _layout
+from hawserdb._codec import save_cache as _save_cache
+from hawserdb._codec import state as _state
+from hawserdb._codec.crc32c import crc32c
+from hawserdb._codec.save_cache import SaveCache
 
 
 class Role(str, enum.Enum):

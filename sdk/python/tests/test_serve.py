@@ -20,9 +20,9 @@ from wait import until
 
 import hawserdb
 from hawserdb import AsyncHawser, Done, Hawser, Invalid, NotFound, probe
-from hawserdb._queue import Claimer
-from hawserdb.calls import in_thread
-from hawserdb.message import ANSWERS
+from hawserdb._store.message import ANSWERS
+from hawserdb._tasks.calls import in_thread
+from hawserdb._workers.queue import Claimer
 
 TTL = 120  # long enough that no claim expires on a busy machine
 HOUR = datetime.timedelta(hours=1)

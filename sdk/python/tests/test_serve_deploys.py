@@ -19,9 +19,11 @@ import pytest
 from test_serve import is_idle, serving
 from wait import until
 
-from hawserdb import Done, HawserError, Invalid, _state, _unknown
-from hawserdb._unknown import UnknownFields
-from hawserdb.calls import in_thread
+from hawserdb import Done, HawserError, Invalid
+from hawserdb._codec import state as _state
+from hawserdb._codec import unknown as _unknown
+from hawserdb._codec.unknown import UnknownFields
+from hawserdb._tasks.calls import in_thread
 
 
 @dataclass

@@ -15,9 +15,11 @@ from test_clock import client, node  # noqa: F401  # fixtures
 from test_serve import HOUR, TTL, is_idle, serving
 from wait import until
 
-from hawserdb import AsyncHawser, Done, Hawser, _worker, question
-from hawserdb.calls import in_thread
-from hawserdb.message import ANSWERS
+from hawserdb import AsyncHawser, Done, Hawser
+from hawserdb._agents import question
+from hawserdb._agents import worker as _worker
+from hawserdb._store.message import ANSWERS
+from hawserdb._tasks.calls import in_thread
 
 # ruff: noqa: F811
 

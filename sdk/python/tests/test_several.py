@@ -12,8 +12,9 @@ from typing import cast
 import pytest
 from relay import Relay, impatient
 
-from hawserdb import Agent, Conflict, Done, Hawser, HawserError, NotFound, OutcomeUnknown, Turn, Unavailable, _delta, testing
-from hawserdb.several import load_all
+from hawserdb import Agent, Conflict, Done, Hawser, HawserError, NotFound, OutcomeUnknown, Turn, Unavailable, testing
+from hawserdb._codec import delta as _delta
+from hawserdb._store.several import load_all
 
 
 def test_changes_several_agents_or_none(hawser: testing.Server, agent: Agent) -> None:

@@ -14,7 +14,7 @@ import pydantic
 import pytest
 
 from hawserdb import Invalid
-from hawserdb._state import decode, encode
+from hawserdb._codec.state import decode, encode
 
 
 class Kind(enum.Enum):

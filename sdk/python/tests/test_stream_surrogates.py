@@ -10,7 +10,7 @@ import pytest
 from streamed import read, trace
 
 from hawserdb import AsyncHawser, Done, Invalid
-from hawserdb._stream_writer import Halves
+from hawserdb._store.stream_writer import Halves
 
 HIGH, LOW, WHOLE, LOST = "\ud83d", "\ude00", "\U0001f600", "\ufffd"
 

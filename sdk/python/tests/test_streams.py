@@ -18,8 +18,8 @@ from streamed import read, shown, trace
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, HawserError, Invalid, OwnershipLost, TooLarge, durable, testing
-from hawserdb._stream_writer import Output, StreamWriter
-from hawserdb._waits import block
+from hawserdb._store.stream_writer import Output, StreamWriter
+from hawserdb._tasks.waits import block
 
 
 @pytest.fixture

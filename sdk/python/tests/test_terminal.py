@@ -9,8 +9,8 @@ import sys
 
 import pytest
 
+from hawserdb._base.errors import Invalid
 from hawserdb.durable.__main__ import main, write
-from hawserdb.errors import Invalid
 
 
 @pytest.mark.parametrize(("is_terminal", "want"), [(True, "Jörg\t\\x1b[2J\\u202e\n"), (False, "Jörg\t\x1b[2J\u202e\n")])

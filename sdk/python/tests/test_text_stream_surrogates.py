@@ -5,7 +5,7 @@
 
 import json
 
-from hawserdb._text_stream import TextStream
+from hawserdb._adapters.text_stream import TextStream
 
 
 class Recorded(TextStream):

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from hawserdb import Hawser, HawserError, testing
-from hawserdb._http import Answer
+from hawserdb._transport.http import Answer
 
 TIMEOUT = 4.0  # the node gets half of this time to answer a progress query, even on a busy machine
 

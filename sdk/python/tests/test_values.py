@@ -26,7 +26,7 @@ import pydantic
 import pytest
 
 from hawserdb import Invalid, NotFound
-from hawserdb._values import Values
+from hawserdb._codec.values import Values
 from hawserdb.durable.failure import pack_error, scrub, unpack_error
 
 

@@ -13,8 +13,9 @@ import uuid
 import pytest
 from test_values import stored
 
-from hawserdb import Invalid, _digests
-from hawserdb._values import Values
+from hawserdb import Invalid
+from hawserdb._codec import digests as _digests
+from hawserdb._codec.values import Values
 from hawserdb.durable.failure import pack_error, unpack_error
 
 IMPORTS = """

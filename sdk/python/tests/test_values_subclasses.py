@@ -26,7 +26,7 @@ import pytest
 from test_values import VALUES, stored
 
 from hawserdb import Invalid
-from hawserdb._values import Values
+from hawserdb._codec.values import Values
 from hawserdb.durable.failure import pack_error, unpack_error
 
 

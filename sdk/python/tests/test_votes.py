@@ -21,8 +21,8 @@ from relay import Relay
 from wait import until
 
 from hawserdb import Aborted, Agent, AsyncHawser, AsyncTurn, Done, Hawser, Invalid, NotFound, Turn, TxnRequest, VoteNo, testing
-from hawserdb.transient import is_transient
-from hawserdb.votes import Voter
+from hawserdb._agents.votes import Voter
+from hawserdb._base.transient import is_transient
 
 LONG = 120  # seconds; a timeout that must not expire on a busy machine
 
@@ -223,7 +223,7 @@ def test_a_vote_whose_answer_is_lost_counts_once(hawser: testing.Server, agent: 
 
 
 def test_a_prepare_that_hangs_is_left_behind(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("hawserdb.votes.PREPARE_TIME", 0.2)
+    monkeypatch.setattr("hawserdb._agents.votes.PREPARE_TIME", 0.2)
     thaw = threading.Event()
     first = [lambda *_: thaw.wait()]
     with wallet(hawser, agent.name, prepare=lambda *args: (first.pop() if first else pay)(*args)):

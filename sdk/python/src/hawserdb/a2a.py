@@ -9,15 +9,15 @@ import hashlib
 import re
 from collections.abc import Callable
 
-from . import _state
-from ._cache import LRUCache
-from ._extra import extra
-from ._jsonl import Lines, id_in, line_of, name_of
-from ._segment import text_of
-from .agent import Agent
-from .aio import _call
-from .client import Hawser, client_of
-from .several import MAX_LOADED, load_all
+from ._adapters.cache import LRUCache
+from ._adapters.jsonl import Lines, id_in, line_of, name_of
+from ._adapters.segment import text_of
+from ._base.extra import extra
+from ._client.aio import _call
+from ._client.client import Hawser, client_of
+from ._codec import state as _state
+from ._store.agent import Agent
+from ._store.several import MAX_LOADED, load_all
 
 with extra("a2a"):
     from a2a.server.cluster import ConcurrentTaskModificationError, StoredTask, TaskVersion, VersionedTaskStore

@@ -10,15 +10,15 @@ import logging
 from collections.abc import Iterator
 from typing import Any, cast
 
-from ._cache import LRUCache
-from ._extra import extra
-from ._jsonl import Lines, line_of, name_of
-from ._label import labels_of, text_in
-from ._segment import text_of
-from .agent import Agent
-from .aio import _call
-from .client import Hawser, client_of
-from .version import Version
+from ._adapters.cache import LRUCache
+from ._adapters.jsonl import Lines, line_of, name_of
+from ._adapters.label import labels_of, text_in
+from ._adapters.segment import text_of
+from ._base.extra import extra
+from ._base.version import Version
+from ._client.aio import _call
+from ._client.client import Hawser, client_of
+from ._store.agent import Agent
 
 with extra("claude"):
     from claude_agent_sdk import (

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 
-from .errors import HawserError
+from ._base.errors import HawserError
 
 
 def binary() -> str:

@@ -16,11 +16,11 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
-from . import _state
-from ._context import TrackedStep, ignores_instructions
-from ._extra import extra
-from ._release import Release
-from ._text_stream import StepText
+from ._adapters.context import TrackedStep, ignores_instructions
+from ._adapters.release import Release
+from ._adapters.text_stream import StepText
+from ._base.extra import extra
+from ._codec import state as _state
 from .durable import AsyncRun, Run
 from .durable.execution import inside, setting
 
@@ -37,7 +37,7 @@ with extra("langchain"):
     from langgraph.types import Command
     from typing_extensions import NotRequired, TypedDict
 
-    from ._langchain_tokens import ModelCalls, TokenHandler
+    from ._adapters.langchain_tokens import ModelCalls, TokenHandler
 
 RELEASE = Release("LangChain", "langchain", "1.7.0")
 PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}

@@ -20,9 +20,9 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from .client import Hawser
+from ._base.errors import Unavailable
+from ._client.client import Hawser
 from .dev import binary
-from .errors import Unavailable
 
 PORTS = 60  # offset of the HTTP port from the port for Go clients
 STEP = 10  # offset between the ports of two nodes

@@ -17,7 +17,7 @@ import pytest
 import requests
 import urllib3
 
-from hawserdb.transient import is_transient
+from hawserdb._base.transient import is_transient
 
 
 @pytest.fixture(scope="module")

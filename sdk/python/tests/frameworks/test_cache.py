@@ -10,7 +10,8 @@ import sys
 
 import pytest
 
-from hawserdb import _cache, testing
+from hawserdb import testing
+from hawserdb._adapters import cache as _cache
 
 FORK = """
 import os, sys

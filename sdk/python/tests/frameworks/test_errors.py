@@ -21,8 +21,8 @@ import requests
 from google import genai
 
 from hawserdb import CallPolicy
-from hawserdb.calls import is_permanent
-from hawserdb.transient import is_transient, retry_after
+from hawserdb._base.transient import is_transient, retry_after
+from hawserdb._tasks.calls import is_permanent
 
 MOCK = pathlib.Path(__file__).parents[3] / "errortest" / "mock.js"
 QUESTION = {"model": "m", "max_tokens": 9, "messages": [{"role": "user", "content": "Hello"}]}

@@ -15,7 +15,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command, interrupt
 
 from hawserdb import Hawser, Invalid, Unavailable, testing
-from hawserdb._jsonl import Lines, name_of
+from hawserdb._adapters.jsonl import Lines, name_of
 from hawserdb.langgraph import HawserSaver, HawserStore
 from hawserdb.langgraph import saver as module
 
@@ -158,7 +158,7 @@ def test_a_large_thread_gets_the_time_that_it_needs(saver: HawserSaver, monkeypa
             raise Unavailable("timed out") from TimeoutError()
         return call(method, path, **more)
 
-    monkeypatch.setattr("hawserdb.agent.BYTES_PER_SECOND", 10e3)
+    monkeypatch.setattr("hawserdb._store.agent.BYTES_PER_SECOND", 10e3)
     monkeypatch.setattr(saver.hawser, "call", slow)
     graph = echo(HawserSaver(saver.hawser, prefix=saver._prefix))
     assert graph.invoke({"messages": ["hello"]}, at())["messages"][1:] == ["answer", "hello", "answer"]

@@ -17,7 +17,8 @@ from langgraph.checkpoint.base import CheckpointTuple
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 
-from hawserdb import _delta, testing
+from hawserdb import testing
+from hawserdb._codec import delta as _delta
 from hawserdb.langgraph import HawserSaver, values
 from hawserdb.langgraph.listed import Listed
 

@@ -13,8 +13,9 @@ from langgraph.checkpoint.base import empty_checkpoint
 from langgraph.graph import START, MessagesState, StateGraph
 from wait import until
 
-from hawserdb import Fenced, _delta
-from hawserdb._scheduler import MAX_WORKERS
+from hawserdb import Fenced
+from hawserdb._codec import delta as _delta
+from hawserdb._tasks.scheduler import MAX_WORKERS
 from hawserdb.langgraph import HawserSaver, _thread
 
 THREAD = {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}

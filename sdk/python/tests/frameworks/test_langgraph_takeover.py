@@ -22,7 +22,7 @@ from graphs import at, echo
 from test_durable_releases import RELEASES, released_package  # noqa: F401  # a fixture
 
 from hawserdb import Invalid
-from hawserdb.hold import TTL
+from hawserdb._leases.hold import TTL
 from hawserdb.langgraph import HawserSaver, HawserStore
 
 ALL = ["plan", "search", "read", "read", "send"]

@@ -9,7 +9,8 @@ import pathlib
 import pytest
 from langchain_core.language_models import BaseChatModel
 
-from hawserdb import _release, langchain
+from hawserdb import langchain
+from hawserdb._adapters import release as _release
 from hawserdb.langgraph import caller
 from hawserdb.openai import recorder
 from hawserdb.pydantic_ai import release

@@ -16,7 +16,7 @@ from copies import COPIES, unchanged
 from google.adk.events import Event, EventActions
 from pydantic_ai import Agent, Conversation
 
-from hawserdb._jsonl import name_of
+from hawserdb._adapters.jsonl import name_of
 from hawserdb.a2a import HawserPushNotificationConfigStore, HawserTaskStore, HawserVersionedTaskStore
 from hawserdb.adk import HawserSessionService
 from hawserdb.claude import HawserSessionStore

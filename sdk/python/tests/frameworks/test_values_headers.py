@@ -13,7 +13,7 @@ import requests
 import starlette.datastructures
 import urllib3
 
-from hawserdb._values import Values
+from hawserdb._codec.values import Values
 
 ITEMS = {"ETag": "7", "Set-Cookie": "a=1"}
 

@@ -88,11 +88,11 @@ def test_every_mutant_applies_to_the_tree(name):
 @pytest.mark.parametrize(
     ("file", "old", "new", "error"),
     [
-        ("sdk/python/src/hawserdb/errors.py", "no such text", "", "occurs 0 times"),
-        ("sdk/python/src/hawserdb/errors.py", "class ", "", "must occur once"),
-        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "(", "errors.py, line"),
-        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "# SPDX", "must differ"),
-        ("sdk/python/src/hawserdb/errors.py", "# SPDX", "#", "cases/fault.txt"),
+        ("sdk/python/src/hawserdb/_base/errors.py", "no such text", "", "occurs 0 times"),
+        ("sdk/python/src/hawserdb/_base/errors.py", "class ", "", "must occur once"),
+        ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "(", "errors.py, line"),
+        ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "# SPDX", "must differ"),
+        ("sdk/python/src/hawserdb/_base/errors.py", "# SPDX", "#", "cases/fault.txt"),
         ("sdk/python/src/../tests/model/plans.py", "# SPDX", "#", "is not in"),
     ],
 )

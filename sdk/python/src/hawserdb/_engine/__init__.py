@@ -3,7 +3,7 @@
 
 """The decisions of a durable run, as a state machine: a journal and an event go in, and commands come out.
 
-The package uses no thread, clock, randomness or I/O, and imports only ``hawserdb.errors``. ``hawserdb.durable`` drives it.
+The package uses no thread, clock, randomness or I/O, and imports only ``_base.errors``. ``hawserdb.durable`` drives it.
 
     engine      applies events
     events, commands, operation, journal    the engine's vocabulary

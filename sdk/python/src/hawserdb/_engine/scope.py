@@ -11,7 +11,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from ..errors import Invalid
+from .._base.errors import Invalid
 from .agenda import Agenda
 from .commands import Command
 from .events import Asked, Flow

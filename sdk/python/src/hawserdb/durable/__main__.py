@@ -16,9 +16,9 @@ import unicodedata
 from collections.abc import Iterator
 from typing import TextIO
 
-from ..client import Hawser
-from ..errors import HawserError
-from ..hold import TTL
+from .._base.errors import HawserError
+from .._client.client import Hawser
+from .._leases.hold import TTL
 from . import control, inspection
 from .journal import PREFIX
 from .shutdown import SIGNAL_DELAY, Restarter, run_until_signal

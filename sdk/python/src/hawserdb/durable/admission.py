@@ -10,9 +10,9 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
-from .. import _queue
-from .._queue import ADMITTED, CONCURRENCY, DEFINITION, LIMIT, OUTDATED, RATE, Grant
-from ..errors import Fenced, HawserError, OwnershipLost
+from .._base.errors import Fenced, HawserError, OwnershipLost
+from .._workers import queue as _queue
+from .._workers.queue import ADMITTED, CONCURRENCY, DEFINITION, LIMIT, OUTDATED, RATE, Grant
 from .claim import MAX_PAUSE
 from .journal import OPEN, PREFIX, Journal, is_retried
 from .limit import DEFINED, QUEUED, RATE_WAIT, limit_labels

@@ -9,8 +9,8 @@ import functools
 from collections.abc import AsyncIterator
 from typing import Any
 
-from ..aio import AsyncHawser, _call, _poll
-from ..client import Hawser
+from .._client.aio import AsyncHawser, _call, _poll
+from .._client.client import Hawser
 from . import control, inspection
 from .futures import await_thread
 from .inspection import RunStatus

@@ -12,11 +12,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .. import _state
-from ..agent import Agent, _UnconfirmedSave
-from ..errors import HawserError, OutcomeUnknown
-from ..message import Messages
-from ..version import header_of
+from .._base.errors import HawserError, OutcomeUnknown
+from .._base.version import header_of
+from .._codec import state as _state
+from .._store.agent import Agent, _UnconfirmedSave
+from .._store.message import Messages
 
 FAN_IN = 16  # the number of appends of one level that are merged into one append of the next level
 MAX_MERGED = 4 << 20  # bytes; an append of this size is not merged again

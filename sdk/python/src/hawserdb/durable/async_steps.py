@@ -25,12 +25,12 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from .._client.aio import _call
 from .._engine import commands, events
 from .._engine.operation import Kind
 from .._engine.scope import Scope
 from .._engine.step import is_seen
-from ..aio import _call
-from ..calls import in_thread
+from .._tasks.calls import in_thread
 from .execution import TICK, Execution, inside, setting
 from .futures import fire, wait_for_future
 from .idle import SETTLE_ITERATIONS, IdleReporter

@@ -27,8 +27,8 @@ from dataclasses import dataclass, field
 from types import FrameType
 from typing import Any
 
-from ..calls import in_thread
-from ..errors import HawserError
+from .._base.errors import HawserError
+from .._tasks.calls import in_thread
 from .claim import log
 from .execution import inside
 from .journal import OPEN, WAITING, child_prefix

@@ -14,11 +14,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._queue import Topic
-from ..calls import in_thread
-from ..client import Hawser
-from ..errors import HawserError
-from ..hold import now
+from .._base.errors import HawserError
+from .._client.client import Hawser
+from .._leases.hold import now
+from .._tasks.calls import in_thread
+from .._workers.queue import Topic
 from .claim import Claim
 from .execution import Execution
 from .journal import PREFIX

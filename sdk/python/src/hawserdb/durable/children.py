@@ -21,8 +21,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from .._base.errors import Invalid, NotFound
 from .._engine.journal import drop_fields
-from ..errors import Invalid, NotFound
 from . import control
 from .execution import Execution
 from .inspection import RunCancelled, RunFailed, reason_of

@@ -12,11 +12,11 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 
-from ..agent import Owned
-from ..errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
-from ..hold import Hold, now
-from ..message import NO_MESSAGES, Messages
-from ..version import Version
+from .._base.errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
+from .._base.version import Version
+from .._leases.hold import Hold, now
+from .._store.agent import Owned
+from .._store.message import NO_MESSAGES, Messages
 from .appends import Appender, Document
 from .futures import fire
 from .running import RunningSteps

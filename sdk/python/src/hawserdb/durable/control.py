@@ -12,12 +12,12 @@ import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from .. import _state
-from .._values import printable
-from ..agent import Agent, Owned
-from ..client import Hawser, client_of
-from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from ..hold import TTL, Hold, now
+from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
+from .._client.client import Hawser, client_of
+from .._codec import state as _state
+from .._codec.values import printable
+from .._leases.hold import TTL, Hold, now
+from .._store.agent import Agent, Owned
 from . import inspection
 from .claim import MIN_PAUSE, log
 from .journal import (

@@ -20,9 +20,9 @@ import uuid
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
+from .._base.names import program_of
 from .._engine.journal import short_digest
 from .._engine.operation import Origin
-from .._names import program_of
 from . import functions
 from .claim import log
 from .execution import inside, setting

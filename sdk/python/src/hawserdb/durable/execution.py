@@ -17,14 +17,14 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
-from .._clock import ClusterClock
+from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._codec.values import printable
 from .._engine.journal import FAILED, drop_fields, name_of_question
 from .._engine.operation import Deadline
 from .._engine.scope import Scope
-from .._stream_writer import Halves, Output, encode_chunk
-from .._values import printable
-from ..errors import HawserError, Invalid, OwnershipLost
-from ..hold import now
+from .._leases.hold import now
+from .._store.stream_writer import Halves, Output, encode_chunk
+from .._transport.clock import ClusterClock
 from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire

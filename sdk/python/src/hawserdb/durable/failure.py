@@ -15,10 +15,10 @@ import urllib.error
 from collections.abc import Iterator
 from typing import Any, cast
 
-from .._names import find_class, find_moved_classes, name_of
-from .._scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
-from .._values import Values, printable
-from ..errors import Invalid
+from .._base.errors import Invalid
+from .._base.names import find_class, find_moved_classes, name_of
+from .._base.scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
+from .._codec.values import Values, printable
 
 log = logging.getLogger("hawserdb")
 

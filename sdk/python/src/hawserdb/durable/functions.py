@@ -14,8 +14,8 @@ import types
 from collections.abc import Iterator
 from typing import Any
 
+from .._base.names import defines, exported, module_of
 from .._engine.journal import short_digest
-from .._names import defines, exported, module_of
 
 FULL_NAME = "_hawser_step_name"  # the attribute of a decorated step with its full name
 

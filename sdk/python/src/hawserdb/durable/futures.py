@@ -12,7 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from typing import Any, TypeVar, cast
 
-from ..calls import in_thread
+from .._tasks.calls import in_thread
 
 T = TypeVar("T")
 

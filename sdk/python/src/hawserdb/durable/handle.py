@@ -10,9 +10,9 @@ import datetime
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
-from ..aio import AsyncAgent, AsyncStreamReader
-from ..client import Hawser
-from ..streams import URL_TTL, StreamReader, StreamURL
+from .._client.aio import AsyncAgent, AsyncStreamReader
+from .._client.client import Hawser
+from .._store.streams import URL_TTL, StreamReader, StreamURL
 from . import aio, control, inspection
 from .inspection import RunStatus
 from .journal import agent_of

@@ -14,14 +14,14 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from .._base.errors import HawserError, Invalid, NotFound
+from .._base.version import Version
+from .._client.client import Hawser, client_of
+from .._codec.values import Values
 from .._engine.journal import FAILED, has_outcome
-from .._values import Values
-from .._waits import block
-from ..agent import Agent
-from ..client import Hawser, client_of
-from ..errors import HawserError, Invalid, NotFound
-from ..hold import LOG_WAIT_AFTER, now
-from ..version import Version
+from .._leases.hold import LOG_WAIT_AFTER, now
+from .._store.agent import Agent
+from .._tasks.waits import block
 from .claim import log
 from .journal import (
     CANCELLED,

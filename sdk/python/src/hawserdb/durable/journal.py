@@ -13,16 +13,16 @@ import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from .._base.errors import HawserError, Invalid, NotFound
+from .._base.version import FINISHED
+from .._client.client import Hawser, client_of
+from .._codec.values import Values
 from .._engine.journal import FAILED, TIMED
-from .._queue import LISTEN, Grant
-from .._takeover import follows_expired_claim
-from .._values import Values
-from ..agent import Agent, Owned
-from ..client import Hawser, client_of
-from ..errors import HawserError, Invalid, NotFound
-from ..hold import now
-from ..message import Messages
-from ..version import FINISHED
+from .._leases.hold import now
+from .._leases.takeover import follows_expired_claim
+from .._store.agent import Agent, Owned
+from .._store.message import Messages
+from .._workers.queue import LISTEN, Grant
 from .appends import Document
 from .claim import Claim
 from .limit import limit_labels

@@ -10,9 +10,9 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from .._base.errors import Busy, HawserError, OwnershipLost
 from .._engine.journal import in_doubt
-from ..errors import Busy, HawserError, OwnershipLost
-from ..hold import now
+from .._leases.hold import now
 from .claim import MAX_PAUSE, Claim, log
 from .journal import OPEN, Journal
 from .pages import steps_in

@@ -13,10 +13,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
-from .. import _state
-from .._queue import CONCURRENCY, DEFINITION, LIMIT, RATE
-from .._values import printable
-from ..errors import Invalid
+from .._base.errors import Invalid
+from .._codec import state as _state
+from .._codec.values import printable
+from .._workers.queue import CONCURRENCY, DEFINITION, LIMIT, RATE
 
 MAX_COUNT = 1_000_000
 MAX_PERIOD = 366 * 86400

@@ -23,10 +23,10 @@ from collections.abc import Collection, Iterator, Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from .._http import Interrupt
-from ..errors import HawserError, NotFound
-from ..hold import now
-from ..message import Message
+from .._base.errors import HawserError, NotFound
+from .._leases.hold import now
+from .._store.message import Message
+from .._transport.http import Interrupt
 from .claim import MAX_PAUSE, log
 from .futures import fire
 from .journal import (

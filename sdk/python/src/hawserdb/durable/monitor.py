@@ -11,9 +11,9 @@ import os
 import threading
 from collections.abc import Iterator
 
+from .._base.errors import HawserError
 from .._engine.journal import in_doubt
-from ..calls import in_thread
-from ..errors import HawserError
+from .._tasks.calls import in_thread
 from ._launcher import Launcher
 from .claim import log
 from .execution import TICK, Attempt, Execution

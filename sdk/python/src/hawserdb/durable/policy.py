@@ -13,8 +13,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ..errors import Invalid, NotDone
-from ..transient import field, is_transient, retry_after
+from .._base.errors import Invalid, NotDone
+from .._base.transient import field, is_transient, retry_after
 from .failure import members_of
 
 RETRIES, PAUSE, MAX_PAUSE = 5, 1.0, 60.0

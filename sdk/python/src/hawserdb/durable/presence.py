@@ -11,10 +11,10 @@ import string
 import urllib.parse
 from collections.abc import Iterable
 
-from ..calls import in_thread
-from ..client import Hawser
-from ..errors import Busy
-from ..hold import Hold
+from .._base.errors import Busy
+from .._client.client import Hawser
+from .._leases.hold import Hold
+from .._tasks.calls import in_thread
 from .journal import PREFIX
 
 TTL = 10.0

@@ -10,10 +10,10 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 
-from .._queue import LIMIT, LISTEN, RATE, Claimer, Grant, Topic
-from ..agent import Agent
-from ..errors import Busy, HawserError
-from ..version import FINISHED
+from .._base.errors import Busy, HawserError
+from .._base.version import FINISHED
+from .._store.agent import Agent
+from .._workers.queue import LIMIT, LISTEN, RATE, Claimer, Grant, Topic
 from .claim import log
 from .journal import PREFIX, WORKFLOW, wake_of
 from .policy import PAUSE

@@ -16,11 +16,11 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._base.errors import HawserError, OwnershipLost, TooLarge
 from .._engine.journal import FAILED
 from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
-from ..errors import HawserError, OwnershipLost, TooLarge
-from ..hold import now
+from .._leases.hold import now
 from .children import cancel_abandoned
 from .claim import log
 from .execution import TICK, Execution

@@ -15,13 +15,13 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overload
 
+from .._base.errors import Invalid
+from .._client.aio import _throttle
+from .._codec.values import printable
 from .._engine.events import Asked
 from .._engine.journal import is_answered, name_of_question
 from .._engine.operation import Deadline, Kind
 from .._engine.scope import RECEIVE, SLEEP
-from .._values import printable
-from ..aio import _throttle
-from ..errors import Invalid
 from . import stream
 from .async_steps import AsyncStep, Scheduler
 from .children import ChildCall, ChildStart, ChildWait

@@ -15,12 +15,12 @@ import math
 import threading
 from collections.abc import Iterator, Mapping
 
-from .._queue import CONCURRENCY, LIMIT, TOPIC
-from ..agent import Agent, Owned
-from ..calls import in_thread
-from ..errors import HawserError
-from ..hold import Hold, now
-from ..version import FINISHED
+from .._base.errors import HawserError
+from .._base.version import FINISHED
+from .._leases.hold import Hold, now
+from .._store.agent import Agent, Owned
+from .._tasks.calls import in_thread
+from .._workers.queue import CONCURRENCY, LIMIT, TOPIC
 
 MARKER = "/.running"
 log = logging.getLogger("hawserdb")

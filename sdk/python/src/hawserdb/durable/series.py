@@ -10,9 +10,9 @@ import datetime
 import logging
 from collections.abc import Callable, Mapping
 
-from ..agent import Agent
-from ..client import Hawser
-from ..errors import Conflict, HawserError, Invalid, NotFound
+from .._base.errors import Conflict, HawserError, Invalid, NotFound
+from .._client.client import Hawser
+from .._store.agent import Agent
 from .inspection import RunStatus, status
 from .journal import PREFIX
 

@@ -14,11 +14,11 @@ import datetime
 import functools
 from collections.abc import Callable, Mapping
 
-from .._queue import LISTEN, TOPIC, Grant
-from .._wake import QUEUE, WAKE, millis
-from ..agent import Owned
-from ..client import Hawser
-from ..errors import Busy, NotFound, OwnershipLost
+from .._base.errors import Busy, NotFound, OwnershipLost
+from .._base.wake import QUEUE, WAKE, millis
+from .._client.client import Hawser
+from .._store.agent import Owned
+from .._workers.queue import LISTEN, TOPIC, Grant
 from .journal import PREFIX, TAGS
 from .series import EPOCH, UTC, Series
 from .workflow import AnyWorkflow

@@ -14,8 +14,8 @@ import sys
 import threading
 from typing import NoReturn
 
-from .._renewer import renewer
-from ..calls import in_thread
+from .._leases.renewer import renewer
+from .._tasks.calls import in_thread
 from . import blocks
 from .claim import log
 from .worker import Worker

@@ -21,14 +21,14 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
 
+from .._base.errors import HawserError, Invalid, TooLarge
+from .._codec.values import printable
 from .._engine import commands, events
 from .._engine import scope as scopes
 from .._engine.journal import STREAMED, Record, in_doubt
 from .._engine.operation import Deadline, Kind, Operation, Origin
 from .._engine.step import ended as record_of
-from .._values import printable
-from ..calls import in_thread
-from ..errors import HawserError, Invalid, TooLarge
+from .._tasks.calls import in_thread
 from . import functions, stream
 from .children import ChildWait, cancel_abandoned
 from .claim import log

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from .._base.errors import Invalid, OwnershipLost
 from .._engine.journal import STREAMED
-from .._scheduler import blocking
-from .._stream_writer import Output, StreamWriter, encode_chunk
-from .._waits import block
-from ..agent import Agent
-from ..errors import Invalid, OwnershipLost
+from .._store.agent import Agent
+from .._store.stream_writer import Output, StreamWriter, encode_chunk
+from .._tasks.scheduler import blocking
+from .._tasks.waits import block
 from .claim import log
 from .execution import Attempt, Execution, inside, previous
 

@@ -13,12 +13,12 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
-from .._http import Interrupt
-from .._waits import Wait, can_suspend
-from ..agent import Agent
-from ..errors import HawserError, Invalid, NotFound
-from ..hold import LONG_POLL, now
-from ..version import Version
+from .._base.errors import HawserError, Invalid, NotFound
+from .._base.version import Version
+from .._leases.hold import LONG_POLL, now
+from .._store.agent import Agent
+from .._tasks.waits import Wait, can_suspend
+from .._transport.http import Interrupt
 from .journal import OPEN, PREFIX, STATUS
 from .parking import awaiting, counters_of_caller, parked
 from .stopped import Stopped

@@ -12,15 +12,15 @@ import threading
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
-from .. import _state
-from .._batch import SaveBatcher
+from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._base.version import FINISHED
+from .._client.client import Hawser
+from .._codec import state as _state
 from .._engine.journal import CHANGED
-from .._queue import LISTEN, Claimer, Grant, checked_grace, postpone
-from ..calls import in_thread
-from ..client import Hawser
-from ..errors import HawserError, Invalid, OwnershipLost
-from ..hold import TTL, now
-from ..version import FINISHED
+from .._leases.hold import TTL, now
+from .._store.batch import SaveBatcher
+from .._tasks.calls import in_thread
+from .._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone
 from .admission import admit
 from .blocks import block_listeners
 from .capacity import Capacity, Job

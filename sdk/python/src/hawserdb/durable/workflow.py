@@ -19,19 +19,19 @@ from collections.abc import Callable, Coroutine, Mapping, Sequence
 from concurrent.futures import Future
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
-from .. import _state
-from .._clock import POLL
-from .._names import program_of
-from .._queue import LISTEN, NO_LIMIT, Grant
-from .._values import Values
-from .._waits import block
-from ..agent import Agent, Owned
-from ..aio import _call, _poll
-from ..calls import in_thread
-from ..client import Hawser, client_of
-from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
-from ..hold import TTL
-from ..version import Version
+from .._base.errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
+from .._base.names import program_of
+from .._base.version import Version
+from .._client.aio import _call, _poll
+from .._client.client import Hawser, client_of
+from .._codec import state as _state
+from .._codec.values import Values
+from .._leases.hold import TTL
+from .._store.agent import Agent, Owned
+from .._tasks.calls import in_thread
+from .._tasks.waits import block
+from .._transport.clock import POLL
+from .._workers.queue import LISTEN, NO_LIMIT, Grant
 from . import functions
 from .admission import admit
 from .aio import AnyHawser, sync_client

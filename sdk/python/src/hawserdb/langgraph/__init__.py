@@ -3,7 +3,7 @@
 
 """A checkpointer and a store for LangGraph. Install them with ``hawserdb[langgraph]``."""
 
-from .._extra import extra
+from .._base.extra import extra
 
 with extra("langgraph"):
     from ._migrate import copy_threads, verify_threads

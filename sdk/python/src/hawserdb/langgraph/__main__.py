@@ -19,7 +19,7 @@ from typing import Any
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
-from ..errors import HawserError, Invalid, NotFound, Unavailable
+from .._base.errors import HawserError, Invalid, NotFound, Unavailable
 from ._migrate import Report, copy_threads, verify_threads
 from .saver import HawserSaver
 

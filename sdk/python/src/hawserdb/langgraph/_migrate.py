@@ -16,7 +16,7 @@ from langgraph.checkpoint.base import BaseCheckpointSaver, CheckpointTuple
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from ..errors import HawserError
+from .._base.errors import HawserError
 from ._interrupts import with_question
 from ._thread import ID, Change, CheckpointLog, _versions
 from .place import Place, many

@@ -14,9 +14,9 @@ import time
 import weakref
 from typing import TYPE_CHECKING
 
-from ..client import Hawser
-from ..errors import HawserError
-from ..hold import Hold, now
+from .._base.errors import HawserError
+from .._client.client import Hawser
+from .._leases.hold import Hold, now
 
 if TYPE_CHECKING:
     from ._run import Run

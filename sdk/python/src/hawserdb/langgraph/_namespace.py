@@ -17,9 +17,9 @@ from collections.abc import Callable, Collection, Mapping
 from time import time
 from typing import Any
 
-from .._state import JSON
-from ..agent import Agent, Unchanged
-from ..errors import Conflict, NotFound
+from .._base.errors import Conflict, NotFound
+from .._codec.state import JSON
+from .._store.agent import Agent, Unchanged
 from ._thread import MAX_CONFLICTS
 
 EXPIRES = "expires"  # the label with the time at which the first item expires; TypeScript drops it

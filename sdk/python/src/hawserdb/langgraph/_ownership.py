@@ -9,9 +9,9 @@ import contextlib
 from collections.abc import AsyncIterator, Iterator
 from types import TracebackType
 
-from ..agent import Owned
-from ..aio import AsyncOwned, _held
-from ..hold import Hold, held
+from .._client.aio import AsyncOwned, _held
+from .._leases.hold import Hold, held
+from .._store.agent import Owned
 from ._run import end_runs_under
 from ._takeover import current_takeover
 from ._thread import CheckpointLog

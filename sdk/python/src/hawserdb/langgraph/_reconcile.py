@@ -17,10 +17,10 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
-from .._stream_writer import Output, StreamWriter
-from .._text_stream import TextStream
-from .._waits import block
-from ..errors import Fenced, HawserError, OwnershipLost
+from .._adapters.text_stream import TextStream
+from .._base.errors import Fenced, HawserError, OwnershipLost
+from .._store.stream_writer import Output, StreamWriter
+from .._tasks.waits import block
 from ._answers import Answer, answers_in, load_messages
 from ._shown import MESSAGE, Step
 from ._thread import CheckpointLog

@@ -19,10 +19,10 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, TASKS
 from langgraph.types import Command
 
-from ..agent import Owned
-from ..aio import _call
-from ..errors import Busy, HawserError
-from ..hold import Hold
+from .._base.errors import Busy, HawserError
+from .._client.aio import _call
+from .._leases.hold import Hold
+from .._store.agent import Owned
 from ._interrupts import ANSWERED
 from ._monitor import RunMonitor
 from ._request import RESUMED_ID, Request, is_by_id

@@ -13,8 +13,8 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING
 
-from .._queue import TOPIC
-from .._wake import QUEUE
+from .._base.wake import QUEUE
+from .._workers.queue import TOPIC
 
 if TYPE_CHECKING:
     from ._run import Run

@@ -17,12 +17,12 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphBubbleUp, GraphInterrupt, GraphRecursionError, ParentCommand
 from langgraph.types import Command
 
-from .._langchain_tokens import ModelCalls, TokenHandler
-from .._lease import now
-from .._scheduler import blocking
-from .._stream_writer import Output, StreamWriter
-from .._waits import block
-from ..agent import Agent
+from .._adapters.langchain_tokens import ModelCalls, TokenHandler
+from .._leases.lease import now
+from .._store.agent import Agent
+from .._store.stream_writer import Output, StreamWriter
+from .._tasks.scheduler import blocking
+from .._tasks.waits import block
 from ._reconcile import LINGER, NamedText, Reconciler
 from ._shown import digest_of
 from ._status import DONE, LEASE, STATUS, WAITING

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 from langchain_core.runnables import RunnableConfig
 
-from .._queue import Claimer, Grant, Topic, postpone
-from ..hold import LONG_POLL, now
+from .._leases.hold import LONG_POLL, now
+from .._workers.queue import Claimer, Grant, Topic, postpone
 from ._monitor import has_queues
 from ._request import Request
 from ._run import decline, end_runs_under

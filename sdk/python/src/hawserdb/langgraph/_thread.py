@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from .._waits import Wait
-from ..agent import Agent, Unchanged, time_for
-from ..client import Hawser
-from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
+from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
+from .._client.client import Hawser
+from .._store.agent import Agent, Unchanged, time_for
+from .._tasks.waits import Wait
 from ._interrupts import ASKS, without_question
 from ._shown import Shown
 from ._status import LEASE, ThreadStatus

@@ -25,8 +25,8 @@ from langgraph.checkpoint.serde.types import INTERRUPT
 from langgraph.constants import TAG_HIDDEN
 from langgraph.errors import GraphInterrupt
 
-from .._release import Release
-from ..aio import _call
+from .._adapters.release import Release
+from .._client.aio import _call
 
 T = TypeVar("T")
 DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ..errors import HawserError, VersionGone
+from .._base.errors import HawserError, VersionGone
 
 
 class ConcurrentRun(HawserError):

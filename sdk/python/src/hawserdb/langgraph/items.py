@@ -14,7 +14,7 @@ from typing import Any
 
 from langgraph.store.base import MatchCondition
 
-from .._state import encode
+from .._codec.state import encode
 
 
 def plain(value: Any) -> Any:

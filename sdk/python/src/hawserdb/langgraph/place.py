@@ -12,9 +12,9 @@ from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 
-from .._segment import is_saved_as, savable, segment_of, text_of
-from ..client import Hawser
-from ..errors import Invalid
+from .._adapters.segment import is_saved_as, savable, segment_of, text_of
+from .._base.errors import Invalid
+from .._client.client import Hawser
 
 MAX_SEGMENT = 200  # bytes per segment; an agent name may have 512
 HASHED = "sha256-"

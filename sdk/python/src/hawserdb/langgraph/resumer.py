@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING, Any
 
 from langchain_core.runnables import RunnableConfig
 
-from .._queue import Claimer, Grant, Topic, checked_grace, postpone
-from .._scrub import scrub
-from ..aio import _wait
-from ..calls import in_thread
-from ..errors import HawserError, Invalid
-from ..hold import now
+from .._base.errors import HawserError, Invalid
+from .._base.scrub import scrub
+from .._client.aio import _wait
+from .._leases.hold import now
+from .._tasks.calls import in_thread
+from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
 from ._run import topics_of
 from ._takeover import RETRY, Takeover
 from .caller import check_release

@@ -35,14 +35,14 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.checkpoint.serde.types import INTERRUPT
 
-from .._cache import LRUCache
-from ..agent import Agent, Owned, time_for
-from ..aio import _call, _wait
-from ..calls import in_thread
-from ..client import Hawser, client_of
-from ..errors import Busy, Invalid, NotFound
-from ..hold import TTL, Hold, checked_ttl
-from ..several import load_all
+from .._adapters.cache import LRUCache
+from .._base.errors import Busy, Invalid, NotFound
+from .._client.aio import _call, _wait
+from .._client.client import Hawser, client_of
+from .._leases.hold import TTL, Hold, checked_ttl
+from .._store.agent import Agent, Owned, time_for
+from .._store.several import load_all
+from .._tasks.calls import in_thread
 from ._answers import MESSAGES
 from ._connection import Connection, Ready, connect
 from ._interrupts import ANSWERED, ASKS, with_question

@@ -23,7 +23,7 @@ from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
-from ..errors import HawserError, Invalid
+from .._base.errors import HawserError, Invalid
 from .place import Place
 
 PAGE = 1000  # places per query

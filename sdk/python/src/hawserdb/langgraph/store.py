@@ -34,14 +34,14 @@ from langgraph.store.base import (
 )
 from langgraph.store.base.embed import ensure_embeddings
 
-from .._cache import LRUCache
-from .._label import labels_of, text_in
-from .._segment import savable, segment_of, text_of
-from ..aio import _call
-from ..client import Hawser, client_of
-from ..errors import HawserError, Invalid
-from ..several import load_all
-from ..version import Version
+from .._adapters.cache import LRUCache
+from .._adapters.label import labels_of, text_in
+from .._adapters.segment import savable, segment_of, text_of
+from .._base.errors import HawserError, Invalid
+from .._base.version import Version
+from .._client.aio import _call
+from .._client.client import Hawser, client_of
+from .._store.several import load_all
 from ._connection import Connection, Ready, connect
 from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, may_have_expired
 from ._vectors import Vector, pack, score, texts_of, unit

@@ -12,7 +12,7 @@ from typing import Any
 from langgraph.checkpoint.serde.base import CipherProtocol, SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
-from ..errors import Corrupt
+from .._base.errors import Corrupt
 from ._messages import dumps_typed, loads_typed
 from .record import Value
 

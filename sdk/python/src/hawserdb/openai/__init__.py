@@ -3,7 +3,7 @@
 
 """Sessions and durable runs for the OpenAI Agents SDK."""
 
-from .._extra import extra
+from .._base.extra import extra
 
 with extra("openai"):
     from .runs import StreamedRun, run_agent, run_agent_streamed

@@ -17,7 +17,7 @@ from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig
 from agents.run import get_default_agent_runner, set_default_agent_runner
 from agents.tool_context import ToolContext
 
-from .._release import Release
+from .._adapters.release import Release
 from . import stream, tools
 from .steps import RecordedSession, Steps, recorded_model
 

@@ -16,10 +16,10 @@ from agents.memory import SessionABC, SessionSettings
 from agents.memory.session import _await_mutation
 from agents.memory.session_settings import coerce_session_settings
 
-from .._jsonl import Lines, line_of, name_of
-from ..aio import _call
-from ..client import Hawser, client_of
-from ..errors import Invalid
+from .._adapters.jsonl import Lines, line_of, name_of
+from .._base.errors import Invalid
+from .._client.aio import _call
+from .._client.client import Hawser, client_of
 
 
 @dataclasses.dataclass(frozen=True)

@@ -18,7 +18,7 @@ from agents.memory.session import _call_session_method, _get_session_wrapper
 from openai._models import construct_type
 from pydantic import TypeAdapter
 
-from .._context import TrackedStep, ignores_instructions
+from .._adapters.context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
 from ..durable.policy import Policy
 from .stream import collect, write_text

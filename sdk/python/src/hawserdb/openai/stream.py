@@ -11,7 +11,7 @@ from typing import Any
 from agents import ModelBehaviorError, ModelResponse, ModelSettings, Usage
 from agents.run_internal import run_loop
 
-from .._text_stream import StepText
+from .._adapters.text_stream import StepText
 
 _sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
 _USED = "response_terminal_failure_error response_error_event_failure_error normalize_response_id"

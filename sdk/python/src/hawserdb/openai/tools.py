@@ -26,8 +26,8 @@ from agents import (
 from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
 from agents.tool_context import ToolContext
 
-from .. import _state
-from ..errors import Invalid
+from .._base.errors import Invalid
+from .._codec import state as _state
 from .steps import Steps, awaited
 
 FAILED = "hawser.failed"  # the only key of a result that holds the SDK's error text, to which no output schema applies

@@ -3,7 +3,7 @@
 
 """A conversation store and durable runs for Pydantic AI."""
 
-from .._extra import extra
+from .._base.extra import extra
 
 with extra("pydantic-ai"):
     from .release import PARTS, RELEASE

@@ -25,12 +25,12 @@ from pydantic_ai.conversation_store import (
 )
 from pydantic_ai.messages import ModelMessagesTypeAdapter
 
-from .._cache import LRUCache
-from .._jsonl import Lines, id_in, line_of, name_of
-from .._label import labels_of, text_in
-from ..aio import _call
-from ..client import Hawser, client_of
-from ..errors import Invalid
+from .._adapters.cache import LRUCache
+from .._adapters.jsonl import Lines, id_in, line_of, name_of
+from .._adapters.label import labels_of, text_in
+from .._base.errors import Invalid
+from .._client.aio import _call
+from .._client.client import Hawser, client_of
 
 RECORD = TypeAdapter(ConversationRecord)
 LABEL = "conversation"

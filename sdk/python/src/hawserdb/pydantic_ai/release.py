@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pydantic_ai  # noqa: F401  # a missing framework needs other advice than an unsupported release
 
-from .._release import Release
+from .._adapters.release import Release
 
 RELEASE = Release("Pydantic AI", "pydantic-ai-slim", "2.82.0")
 

@@ -22,8 +22,8 @@ from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_respon
 from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
 from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
 
-from .._context import ignores_instructions
-from .._text_stream import StepText
+from .._adapters.context import ignores_instructions
+from .._adapters.text_stream import StepText
 from ..durable.policy import Policy
 from .changes import Changes, History, replay, stable_parts, without_instructions
 from .steps import Steps, outcome_of, raise_recorded

@@ -15,8 +15,8 @@ import anyio
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
 from pydantic_ai._agent_graph import _OutputSubmitted
 
-from .._context import TrackedStep
-from .._text_stream import StepText
+from .._adapters.context import TrackedStep
+from .._adapters.text_stream import StepText
 from ..durable import AsyncRun
 from ..durable.failure import pack_error, unpack_error
 from ..durable.policy import Policy

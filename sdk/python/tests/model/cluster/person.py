@@ -16,7 +16,7 @@ from typing import Any
 from unittest import mock
 
 from hawserdb import Hawser, HawserError, durable
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
 from model.cluster.history import World
 from model.cluster.programs import Line, show
 

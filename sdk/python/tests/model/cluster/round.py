@@ -15,7 +15,7 @@ from concurrent.futures import Future, wait
 from typing import Any
 
 from hawserdb import Hawser
-from hawserdb.calls import in_thread
+from hawserdb._tasks.calls import in_thread
 from model.cluster import programs
 from model.cluster.checks import Owners, check_failures, check_invariants, check_run
 from model.cluster.faults import Faults

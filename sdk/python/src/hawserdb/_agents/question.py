@@ -1,0 +1,122 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Questions between agents. Each question is sent once, even if another process retries the step."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import hashlib
+import math
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import HawserError, Invalid, NotFound
+from .._base.version import FINISHED, header_of
+from .._codec import state as _state
+from .._leases.hold import now
+from .._store.message import ANSWER_TO, ANSWERS, Message
+
+if TYPE_CHECKING:
+    from .._store.agent import Owned
+
+POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
+MAX_CONSUMED = 100  # messages per save
+
+
+class Questions:
+    """Tracks the questions that an agent asks between two saves.
+
+    A question's id is derived from the version on which the step builds, from its content, and from the number of
+    equal questions answered since that version. A process that retries the step therefore finds the question that
+    the failed process sent. All languages use the same labels, but not the same ids.
+    """
+
+    def __init__(self, own: Owned, ensure_version: Callable[[], None] = lambda: None) -> None:
+        self._own = own
+        # ensure_version saves the agent's first version, if it has none.
+        self._ensure_version, self._version_lock = ensure_version, threading.Lock()
+        self._answered: collections.Counter[str] = collections.Counter()
+        self._sessions: set[str] = set()
+        self._seen: set[int] = set()
+        self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
+        """Encloses the wait for an answer, after the question was sent."""
+
+    async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
+        """Send a question, and return the answer, or None after the timeout."""
+        own = self._own
+        to = own._db._name_of(to)
+        if to == own.name:
+            raise Invalid("an agent cannot ask itself: it would wait forever")
+        payload, _ = _state.encode(question)
+        with self._version_lock:
+            self._ensure_version()
+        what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
+        session = hashlib.sha256(f"{what} {own._last_save} {self._answered[what]}".encode()).hexdigest()[:32]
+        self._sessions.add(session)
+        end, after = math.inf if timeout is None else now() + timeout, 0
+
+        async def find(wait: float) -> Message | None:
+            nonlocal after
+            while messages := await own._await_inbox(after, wait):
+                for message in messages:
+                    after, wait = message.number, 0
+                    if ANSWERS in message.labels:
+                        self._seen.add(after)
+                    if message.labels.get(ANSWERS) == f"{session}-1":
+                        self._answered[what] += 1
+                        return message
+            return None
+
+        if answer := await find(0):
+            return answer
+        self._check_answerer(to)
+        self._send(to, payload, session)
+        with self.waiting():
+            while (remaining := end - now()) > 0:
+                if answer := await find(min(remaining, POLL_INTERVAL, own._poll)):
+                    return answer
+                if now() < end:
+                    self._check_answerer(to)
+        return await find(0)  # an answer may have arrived in time while this process was paused or disconnected
+
+    def _send(self, to: str, payload: bytes, session: str) -> None:
+        """Send a question. The session id deduplicates a question that was already sent."""
+        headers = {"Hawser-Instance": self._own._db.instance, **header_of({ANSWER_TO: self._own.name})}
+        query = {"session": session, "sequence": 1}
+        try:
+            self._own._db.call("POST", "messages/" + to, query=query, headers=headers, body=payload, write=True)
+        except NotFound as error:
+            raise _no_recipient(to, "the agent does not exist, and no process is running it") from error
+
+    def _check_answerer(self, to: str) -> None:
+        """Raise NotFound if the agent is done and no process runs it."""
+        db = self._own._db
+        try:
+            newest = db.agent(to).show().version
+        except NotFound:
+            return  # the agent may have an owner; otherwise sending to it fails
+        if newest and FINISHED in newest.labels and newest.origin is None:
+            claim = db.call("GET", "claims/" + to).json()
+            if not claim["holders"] and not claim["waiters"]:
+                raise _no_recipient(to, "the agent is done, and no process is running it")
+
+    def settle(self, consumed: list[int]) -> list[int]:
+        """Return the messages that a save consumes: ``consumed`` and the answers, including late ones."""
+        late = sorted(self._seen.difference(consumed))[: MAX_CONSUMED - len(consumed)]
+        return [*consumed, *late]
+
+    def close(self) -> None:
+        """Forget the questions, after a save."""
+        self._answered.clear()
+        self._seen.clear()
+        while self._sessions:
+            with contextlib.suppress(HawserError):  # on failure, the session expires after a day
+                self._own._db.call("DELETE", "sessions/" + self._sessions.pop(), timeout=1)
+
+
+def _no_recipient(agent: str, why: str) -> NotFound:
+    """Return the error for a question without a recipient. It is retryable, because agents start at different times."""
+    return NotFound(f"ask {agent!r}: {why}", retry="backoff")

@@ -1,0 +1,710 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs an agent in steps, in one process at a time."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import inspect
+import logging
+import random
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+
+from .._base.errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .._base.errors import Done as Done
+from .._base.scrub import scrub
+from .._base.transient import is_transient as is_transient
+from .._base.transient import retry_after
+from .._base.version import FINISHED, AgentInfo, Version
+from .._codec import state as _state
+from .._codec.schema import StateSchema
+from .._codec.unknown import UnknownFields
+from .._leases.hold import Hold
+from .._leases.lease import now
+from .._leases.takeover import log_loss, log_takeover
+from .._store.agent import Owned
+from .._store.effect import Policy, Scalar
+from .._store.message import ANSWER_TO, ANSWERS, Message, Messages
+from .._store.resolution import ResolutionWait, unknown_effect
+from .._store.turn_stream import TurnStream
+from .._tasks.scheduler import blocking, spawn_background
+from .._tasks.waits import Flag, block, can_suspend, resolve
+from .._workers.health import HealthMonitor
+from .question import Questions
+from .votes import TIMEOUT, Prepare, Voter
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+
+S = TypeVar("S")
+T = TypeVar("T")
+log = logging.getLogger("hawserdb")
+
+MIN_BACKOFF, MAX_BACKOFF = 0.05, 3.0
+POLL = 1.0  # seconds between two checks of the claim, or of an unknown effect, during a long wait
+MAX_REASON = 64  # characters of an error in a health report; a node accepts 256 bytes
+
+
+class _Moved(Exception):
+    """This process may no longer own the agent."""
+
+
+class _Reclaim(Exception):
+    """The claim must be released, so that an effect that began under it can be resolved."""
+
+
+def require_functions(**functions: object) -> None:
+    """Raise TypeError for an argument that is not callable. Such a check would reject every version after a restart."""
+    for name, function in functions.items():
+        if function is not None and not callable(function):
+            raise TypeError(f"{name}= must be a single function, not {function!r}")
+
+
+def _generation(seen: str | None) -> int:
+    """Return the cluster's generation from a Hawser-Seen header, or 0 if there is no header."""
+    return int((seen or "0").partition(".")[0])
+
+
+def _is_blank(version: Version) -> bool:
+    """Report whether a version is the empty one with which a message has created the agent."""
+    return not version.size and not version.content_type
+
+
+def _foreign(own: Owned, version: Version, problem: str) -> HawserError:
+    """Return the error for a version that this build must leave unchanged."""
+    detail = f"version {version.number} of agent {own.name!r} {problem}; run the program that wrote it, or add a migration"
+    return HawserError(detail, code="schema")
+
+
+class Turn(Generic[S]):
+    """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects. It is valid until the step returns."""
+
+    def __init__(
+        self,
+        own: Owned,
+        state: S,
+        save: Callable[[Turn[S]], Awaitable[None]],
+        limit: float | None,
+        ensure_version: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._state = state
+        self.agent = own
+        """The agent under the claim of this process."""
+        self._save = save
+        self._consumed: list[int] = []
+        self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
+        self._created: set[str] = set()
+        self._questions = Questions(own, ensure_version)
+        self._stream = TurnStream(own)
+        self._voter: Voter | None = None
+        own._taken = 0  # redeliver the messages that no save has consumed
+        self._limit = limit
+        self._announced = 0.0
+        self._has_failed = False  # after a failure, an effect that is still running must not set a deadline for the backoff
+        self.progress()
+
+    @property
+    def state(self) -> S:
+        """The agent's state, for the step to change."""
+        if self._voter:
+            self._voter.read(self._state)
+        return self._state
+
+    @state.setter
+    def state(self, state: S) -> None:
+        if self._voter:
+            self._voter.assign()
+        self._state = state
+
+    def progress(self, limit: float | None = None) -> None:
+        """Report that the step is making progress, so that it does not count as hung.
+
+        Args:
+            limit: The seconds that the step may take until it next reports progress.
+        """
+        if self._has_failed:
+            return
+        self._announced = limit or 0
+        self.agent.hold._hang_detector.progress(limit)
+        self.agent.hold.progress(limit or self._limit)
+
+    def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Wait for the agent's next message.
+
+        The save after this step consumes the message. If the step fails, it receives the message again.
+
+        Args:
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The message, or None after the timeout.
+        """
+        with self._allow_transactions(), self._waiting("a message"):
+            message = self.agent.receive(timeout=timeout)
+        if message:
+            self._consume(message)
+        return message
+
+    @contextlib.contextmanager
+    def _waiting(self, what: str) -> Iterator[None]:
+        """Suspend hang detection during a block, and report ``what`` as the reason for the wait."""
+        self.agent.hold.progress(None)
+        self.agent.hold.waits_for = what
+        try:
+            with self.agent.hold._hang_detector.waiting():
+                yield
+        finally:
+            self.agent.hold.waits_for = ""
+            self.progress()
+
+    def wait(self, call: Callable[..., Any] | None = None, *args: Any) -> Any:
+        """Allow transactions to change the state during a long call.
+
+        The step's own changes are not saved. Read ``turn.state`` again afterwards.
+
+        Args:
+            call: The function to call, which must not use the state. Without it, wait until a transaction has changed the state.
+            *args: The arguments for ``call``.
+
+        Returns:
+            The result of ``call``.
+        """
+        if call:
+            with self._allow_transactions():
+                return call(*args)
+        voter, head = self._voting(), self.agent.head
+        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
+            return block(voter.await_change(head))
+
+    def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Start a transaction in which this agent may take part. See :meth:`Hawser.transact` for parameters, result and errors.
+
+        A committed transaction remains if the step fails, so have ``prepare`` record it in the state.
+        """
+        with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
+            return self.agent._db.transact(payloads, timeout=timeout)
+
+    def _voting(self) -> Voter:
+        if not self._voter:
+            raise Invalid("no transaction can change this agent: pass prepare= to run(), or pass a function to wait()")
+        return self._voter
+
+    @contextlib.contextmanager
+    def _allow_transactions(self, *, is_operand: bool = True) -> Iterator[None]:
+        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
+        if self._voter:
+            self._voter.open(self.state, is_operand=is_operand)
+        try:
+            yield
+        finally:
+            block(self._resume())
+
+    async def _resume(self) -> None:
+        """Wait for a pending transaction's decision, and return control of the state to the step."""
+        if voter := self._voter:
+            with self._waiting("a transaction"):
+                self._state = await voter.resume(self.state)
+
+    def _consume(self, message: Message) -> None:
+        """Mark a message as consumed by the next save."""
+        self._consumed.append(message.number)
+
+    def send(self, agent: str, payload: Any, *, create: bool = False) -> None:
+        """Send a message to another agent, atomically with the save after this step.
+
+        Args:
+            agent: The name of the recipient. If that agent has not started yet, the save waits for it.
+            payload: The content of the message.
+            create: Create the recipient if it does not exist. Its first step then gets the ``start`` state.
+        """
+        self._sent.append((agent, _state.encode(payload)[0], {}))
+        if create:
+            self._created.add(agent)
+
+    def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
+        """Send a question to another agent, and wait for the answer.
+
+        The question is sent once. A repeated step, in this or another process, waits for the same answer.
+        A late answer is dropped. If no agent is there to answer, the step is repeated after a pause.
+
+        Args:
+            agent: The name of the agent to ask.
+            question: The payload of the question.
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The answer, or None after the timeout.
+
+        Raises:
+            Invalid: The agent asks itself.
+        """
+        with self._waiting("an answer"):
+            return block(self._questions.ask(agent, question, timeout))
+
+    def answer(self, question: Message, payload: Any) -> None:
+        """Answer a question, atomically with the save after this step.
+
+        Nothing is sent if the message is not a question, or if its sender no longer exists.
+
+        Args:
+            question: A message that :meth:`Turn.receive` returned.
+            payload: The content of the answer.
+        """
+        if ANSWER_TO in question.labels:
+            self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
+
+    def stream(self, value: Any) -> None:
+        """Append a value to the agent's output stream. The call waits only if more than 1 MiB is unsent.
+
+        The save after this step commits the values. If the step fails or its process dies, readers get a reset.
+        Values that the function of an effect streams stay with that effect.
+
+        Args:
+            value: Any value that can be stored as JSON, such as the next piece of an answer.
+
+        Raises:
+            Invalid: The value cannot be stored as JSON.
+            TooLarge: The value exceeds 64 KiB.
+            OwnershipLost: This process no longer owns the agent.
+            HawserError: The cluster has refused an earlier value.
+        """
+        self._stream.add(value).throttle()
+
+    async def _flush(self) -> None:
+        if self._stream.has_chunks:
+            with self._waiting(""):
+                await self._stream.flush()
+
+    def _messages(self) -> Messages:
+        """Return the messages that the next save consumes and sends."""
+        return Messages(self._questions.settle(self._consumed), list(self._sent), frozenset(self._created))
+
+    def _forget(self) -> None:
+        """Clear the messages and questions after a save."""
+        self._consumed, self._sent, self._created = [], [], set()
+        self._questions.close()
+        self._stream.saved()
+
+    def save(self) -> None:
+        """Save the state in the middle of the step. If the step fails later, it is repeated from this state.
+
+        Raises:
+            OwnershipLost: This process no longer owns the agent.
+        """
+        block(self._save_now())
+
+    async def _save_now(self) -> None:
+        await self._resume()
+        with self._stream.saving():
+            await self._flush()
+            with self._waiting(""):
+                await self._save(self)
+
+    def check(self) -> None:
+        """Check that this process still owns the agent. Call it during long steps.
+
+        Raises:
+            OwnershipLost: The agent may be running in another process by now.
+        """
+        self.agent.check()
+
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make an external call once for all repetitions of the step. See :meth:`Agent.effect` for parameters, result and errors.
+
+        Unless ``run`` has a ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
+        """
+        with self._effect():
+            return self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+
+    @contextlib.contextmanager
+    def _effect(self) -> Iterator[None]:
+        """Count the start and the end of an effect as progress. A longer limit that was announced lasts until the end."""
+        self._renew()
+        try:
+            yield
+        finally:
+            if self.agent.hold._hang_detector.has_effects:
+                self._renew()
+            else:
+                self.progress()
+
+    def _renew(self) -> None:
+        if not self._has_failed:
+            self.agent.hold.progress(self._limit and max(self._limit, self._announced))
+
+
+class Runner(Generic[S]):
+    """One call of :meth:`Hawser.run`. The module _tasks.waits describes how its coroutines run."""
+
+    def __init__(
+        self,
+        db: Hawser,
+        name: str,
+        step: Callable[[Turn[S]], object],
+        start: S,
+        ttl: float,
+        once: bool,
+        limit: float | None,
+        transient: Callable[[Exception], bool],
+        schema: str,
+        migrations: Mapping[str, Callable[[Any], Any]],
+        *,
+        check: Callable[[Any], object] | None = None,
+        prepare: Prepare | None = None,
+        health: HealthMonitor | None = None,
+        wait_for_resolution: bool = False,
+    ) -> None:
+        require_functions(check=check, prepare=prepare)
+        for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
+            if inspect.iscoroutinefunction(function):
+                raise TypeError(f"{what} is a coroutine function; use AsyncHawser.run")
+        self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
+        self._transient, self._wait_for_resolution = transient, wait_for_resolution
+        self._health = health or HealthMonitor(self._agent, limit=limit)
+        self._schema, self._migrations = schema, migrations
+        self._steps, self._last_error = 0, ""
+        self._initial, self._content_type = _state.encode(start)
+        self._state_schema, self._prepare = StateSchema(self._content_type, _state.kind_of(start), schema, check), prepare
+        self._unknown: UnknownFields | None = None  # None if the restored state had no unknown fields
+        self._restored: tuple[bytes, S] | None = None  # the restored state and its decoded form, until a step gets it
+        self._pause = MIN_BACKOFF
+        self._hold: Hold | None = None
+        self._voter: Voter | None = None
+        self._stopped = Flag()
+        self._generation = 0  # the cluster's generation, or 0 while it is unknown
+
+    async def run(self) -> S:
+        """Run steps, or wait while another process runs them, until the agent is done."""
+        with self._health.running(is_scheduled=await can_suspend()):
+            return await self._run()
+
+    async def _run(self) -> S:
+        try:
+            answer = self._agent._db.call("GET", "agents/" + self._agent.name)
+            self._since, self._generation = AgentInfo.of(answer.json()).head, _generation(answer.headers.get("Hawser-Seen"))
+        except NotFound:
+            self._since = 0
+        while True:
+            self._hold = Hold(self._agent._db, "claims", self._agent.name, self._ttl, {})
+            self._hold._report = self._report
+            self._hold._log_loss = functools.partial(log_loss, self._hold)
+            self._health.monitor(self._hold)
+            if self._stopped.is_set:
+                raise OwnershipLost(f"{self._agent.name!r} is no longer being run")
+            try:
+                await self._hold._await_ownership(None)
+                try:
+                    return await self._work(Owned(self._agent._db, self._hold))
+                finally:
+                    self._hold.release()
+            except _Reclaim:
+                log.info("claiming agent %r again so that its effect can be resolved", self._agent.name)
+            except _Moved as moved:
+                if not self._stopped.is_set:
+                    log.warning("waiting to claim the agent again: %s", moved)
+            except HawserError as error:
+                if not self._transient(error):
+                    raise
+                await self._back_off(error)
+
+    def _report(self) -> dict[str, Any]:
+        """Return the agent's health report, which `hawser agent health` shows."""
+        waits_for = (self._hold.waits_for if self._hold else "") or self._last_error
+        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._health.report()}
+
+    def stop(self) -> None:
+        """Stop :meth:`run`: release the agent, or stop waiting for it."""
+        self._stopped.set()
+        if self._hold:
+            self._hold.release()
+
+    async def _work(self, own: Owned) -> S:
+        """Run steps for as long as this process owns the agent."""
+        self._check_cluster(own)
+        log_takeover(own.hold)
+        newest = Version.of(own.hold._grant["version"]) if own.head else None
+        self._unknown = None
+        self._saved = self._restore(own, newest) if newest else self._initial
+        if newest and self._is_finished(newest):
+            return self._decode()
+        detector = self._health.pulse
+        detector.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
+        if self._prepare:
+            await self._ensure_version(own)
+            self._voter = Voter(own, self._saved, self._state_schema, self._prepare, self._unknown)
+            spawn_background(self._voter.run(), "hawserdb votes", is_scheduled=await can_suspend())
+        while True:
+            await self._between_steps(own, None)
+            save = functools.partial(self._save, own, labels={})
+            turn = Turn(own, self._state_for_step(own), save, self._limit, lambda: block(self._ensure_version(own)))
+            turn._voter = self._voter
+            try:
+                with detector.stepping(is_retry=bool(self._last_error)):
+                    done = await self._run_step(turn)
+            except Exception as error:
+                self._check(own)  # the loss of the claim may have caused the error
+                turn._has_failed = True
+                turn._stream.reset()
+                own.hold.progress(None)  # step_limit does not apply to the pause
+                if self._wait_for_resolution and (unknown := unknown_effect(error)):
+                    await self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
+                elif self._transient(error):
+                    await self._between_steps(own, functools.partial(self._back_off, error, own))
+                else:
+                    raise
+                self._check(own)
+                continue
+            finally:
+                own.hold.progress(None)
+            await self._save(own, turn, {FINISHED: "true"} if done else {})
+            detector.saved()
+            if done:
+                return self._decode()
+
+    def _check_cluster(self, own: Owned) -> None:
+        """Refuse to restart the agent from its initial state if the local cluster was replaced by a new one."""
+        generation = _generation(own.hold._seen)
+        if generation and self._generation not in (0, generation) and not own.head and own._db._transport.is_local:
+            raise HawserError(
+                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no data without --data-dir); "
+                "restart the program to use the new cluster",
+                code="wrong_cluster",
+            )
+        self._generation = generation
+
+    async def _run_step(self, turn: Turn[S]) -> bool:
+        """Run a step, and report whether it was the last."""
+        try:
+            try:
+                done = await resolve(self._step(turn)) is Done  # returned instead of raised
+            except Done:
+                done = True
+            await turn._resume()  # the step may have left a wait unfinished
+            turn._stream.close()
+            await turn._flush()
+            return done
+        finally:
+            turn._stream.close()
+            turn._voter = None
+
+    async def _between_steps(self, own: Owned, pause: Callable[[], Awaitable[object]] | None) -> None:
+        """Call ``pause`` while transactions may change the saved state."""
+        if not self._voter:
+            if pause:
+                await pause()
+            return
+        own.hold.progress(None)
+        try:
+            self._saved = await self._voter.between_steps(pause)
+        except OwnershipLost as lost:
+            raise _Moved(lost.detail) from lost
+
+    def _restore(self, own: Owned, newest: Version) -> bytes:
+        """Return the newest state. If it is damaged or fails the check, roll the agent back to the newest usable version."""
+        if _is_blank(newest):
+            return self._initial
+        try:
+            return self._load(own, newest)
+        except (Corrupt, Invalid) as error:
+            bad = error
+        for version in own.versions():
+            if version.number == newest.number or _is_blank(version):
+                continue
+            try:
+                data = self._load(own, version)
+            except (Corrupt, Invalid, VersionGone):
+                continue
+            log.error("rolling back agent %r from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
+            own.pin(newest.number)  # keep the unusable version for inspection
+            own.head = newest.number
+            own.rollback(version.number)
+            return data
+        raise Corrupt(f"agent {own.name!r} has no usable version; nothing was written") from bad
+
+    def _load(self, own: Owned, version: Version) -> bytes:
+        """Load a version, migrate it to the current schema, and validate it.
+
+        Raises:
+            Invalid: The program's check rejects a state that this build fully understands.
+            HawserError: With the code ``schema``, if another build must handle the version.
+        """
+        data, unknown = self._read(own, version), UnknownFields(self._state_schema.kind)
+        if version.schema != self._schema and version.schema not in self._migrations:
+            raise _foreign(own, version, f"has schema {version.schema!r}, and there is no migration from it to {self._schema!r}")
+        try:
+            if version.schema != self._schema:
+                with blocking():
+                    data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
+            state = self._state_schema.decode(data)
+        except Invalid as error:
+            raise _foreign(own, version, f"is intact, but this build cannot decode it: {error}") from error
+        unknown.find(data, state)
+        try:
+            self._state_schema.verify(state)
+        except Invalid as error:
+            if unknown:
+                raise _foreign(own, version, f"has fields that this build does not know, and {error}") from error
+            raise
+        self._unknown, self._restored = unknown or None, None if self._state_schema.check else (data, state)
+        return data
+
+    def _read(self, own: Owned, version: Version) -> bytes:
+        return own.load(as_=bytes, version=None if version.number == own.head else version.number)
+
+    def _check(self, own: Owned) -> None:
+        try:
+            own.check()
+        except OwnershipLost as lost:
+            raise _Moved(lost.detail) from lost
+
+    def _decode(self) -> S:
+        """Return the saved state, as any other process would restore it."""
+        state: S = self._state_schema.decode(self._saved)
+        return state
+
+    def _state_for_step(self, own: Owned) -> S:
+        """Return the saved state. A large JSON state reuses the unchanged items of the previous step's state."""
+        restored, self._restored = self._restored, None
+        if restored and restored[0] is self._saved:
+            return restored[1]
+        is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
+        # A failed step may have left work running that still changes its items.
+        state: S = own._cache.decode(self._saved) if is_plain and not self._last_error else self._decode()
+        if self._unknown is not None:
+            self._unknown.find(self._saved, state)
+        return state
+
+    def _is_finished(self, newest: Version) -> bool:
+        """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
+        return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
+
+    async def _ensure_version(self, own: Owned) -> None:
+        """Save the initial state as the first version, if the agent has none.
+
+        An agent without a version disappears with its process, and answers to it would be dropped.
+        """
+        if not own.head:
+            await self._write(own, self._initial, self._content_type, {}, Messages())
+
+    async def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
+        """Save the state and messages of a step. If the save fails, the turn keeps its messages."""
+        data, content_type = own._cache.encode(turn.state)
+        if self._unknown and content_type == _state.JSON:
+            data = self._unknown.add(data, turn.state)
+        await self._write(own, data, content_type, labels | turn._stream.labels(), turn._messages())
+        self._saved, self._pause = data, MIN_BACKOFF
+        if self._voter:
+            self._voter.saved = data
+        self._steps, self._last_error = self._steps + 1, ""
+        turn._forget()
+
+    async def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
+        """Retry a save until it succeeds, fails permanently, or the claim is lost."""
+        while True:
+            try:
+                own._save_encoded(data, content_type, labels=labels, schema=self._schema, messages=messages)
+            except Fenced as fenced:
+                raise _Moved(fenced.detail) from fenced
+            except NotFound as error:
+                self._check(own)
+                others = [sent for sent in messages.send if ANSWERS not in sent[2] or sent[0] != error.agent]
+                if len(others) < len(messages.send):
+                    messages = dataclasses.replace(messages, send=others)  # drop the answers to an agent that no longer exists
+                elif error.agent and self._transient(error):
+                    await self._back_off(error)
+                else:
+                    raise
+            except HawserError as error:
+                self._check(own)
+                if error.code == "wrong_generation":  # the claim belongs to an earlier generation of the cluster
+                    raise _Moved(error.detail) from error
+                if isinstance(error, Conflict) and error.version and error.version.txn:
+                    own.hold._lose(f"version {error.head}, which a previous owner voted for, must be loaded first")
+                    self._check(own)
+                if error.retry == "never" and error.code != "txn_locked":
+                    raise
+                await self._back_off(error)
+            else:
+                return
+
+    async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
+        """Wait before a retry. The backoff grows until a step is saved, and is at least the delay that a service requests."""
+        requested = retry_after(error)
+        when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
+        message = scrub(str(error))  # the health report reaches signals and the webhook
+        log.warning("agent %r will retry %s: %s", self._agent.name, when, message)
+        reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
+        self._last_error = reason[:MAX_REASON] or type(error).__name__
+        await self._sleep(max(self._next_pause(), requested), own)
+
+    def _next_pause(self) -> float:
+        pause, self._pause = self._pause, min(2 * self._pause, MAX_BACKOFF)
+        return pause * random.uniform(0.5, 1)  # noqa: S311
+
+    async def _sleep(self, seconds: float, own: Owned | None) -> bool:
+        """Wait, and report whether the time passed without a stop or the loss of the claim."""
+        end, logged = now() + seconds, now()
+        while not await self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
+            if now() >= end:
+                return True
+            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` treats a lack of output as a hang
+                log.warning("agent %r will retry in %.0f s", own.name, end - now())
+                logged = now()
+        return False
+
+    async def _await_resolution(self, own: Owned, unknown: EffectUnknown) -> None:
+        """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
+        log.warning("agent %r is waiting for an effect to be resolved: %s", own.name, unknown)
+        wait = ResolutionWait(own, unknown)
+        self._last_error = wait.reason[:MAX_REASON]
+        pause = self._next_pause()
+        while await self._sleep(pause, own) and wait.is_open():
+            if wait.needs_release:
+                raise _Reclaim
+            pause = POLL

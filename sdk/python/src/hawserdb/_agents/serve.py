@@ -1,0 +1,271 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs the steps of one due agent, for :meth:`Hawser.serve`."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import functools
+import math
+import random
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from .._base.version import FINISHED, Version
+from .._base.wake import QUEUE, WAKE, finite_seconds, millis
+from .._leases.lease import now
+from .._leases.takeover import log_takeover
+from .._store.agent import Owned
+from .._store.message import ANSWERS, NO_MESSAGES, Message, Messages
+from .._tasks.waits import can_suspend
+from .._workers.health import HealthMonitor
+from .._workers.queue import CONCURRENCY, LIMIT, LISTEN, RATE, TOPIC, Grant
+from .question import MAX_CONSUMED
+from .run import Runner, Turn, log
+
+S = TypeVar("S")
+
+MIN_DELAY, MAX_DELAY = 0.5, 60.0  # seconds before a step is retried
+TIME_SLICE = 1.0  # seconds after which a claim starts no further step, so that a busy agent does not starve the others
+KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
+# A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the real wake time, or "none".
+UNFINISHED = "hawser.unfinished"
+# Marks an unfinished step that a message has caused. The step is repeated before the wake time is handled.
+UNFINISHED_MESSAGE = "hawser.unfinished-message"
+# The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures.
+RETRIES = "hawser.retries"
+
+
+def retry_delay(failures: int) -> float:
+    """Return the seconds before the next attempt, after a number of earlier failures."""
+    return float(min(MIN_DELAY * 2 ** min(failures, 10), MAX_DELAY) * random.uniform(0.5, 1))  # noqa: S311
+
+
+def _number(label: str | None) -> float | None:
+    """Parse a numeric label. Like the cluster, ignore a malformed one."""
+    try:
+        number = float(label or "")
+    except ValueError:
+        return None
+    return number if math.isfinite(number) else None
+
+
+def _precedes(message: Message, wake: float) -> bool:
+    """Report whether a message arrived before a wake time. Both times are on the cluster's clock."""
+    return message.sent_at.timestamp() < wake / 1000
+
+
+class ServeTurn(Turn[S]):
+    """The argument of a step of :meth:`Hawser.serve`: a :class:`Turn` with a wake time."""
+
+    woke: bool = False
+    """Whether the agent's wake time has come. The save after this step clears that wake time."""
+    _wake: float | None  # the next wake time, in ms since 1970
+    _clock: Callable[[], float]
+
+    def sleep_until(self, time: datetime.datetime | float | None) -> None:
+        """Set the time of the agent's next step, and replace any earlier wake time. It is saved with this step.
+
+        The call returns at once. Messages still cause steps before that time.
+
+        Args:
+            time: A ``datetime``, or seconds since 1970. None cancels the wake time.
+
+        Raises:
+            Invalid: ``time`` is not a time.
+        """
+        if isinstance(time, datetime.datetime):
+            time = time.timestamp()
+        self._wake = None if time is None else millis(finite_seconds(time, "a datetime, seconds since 1970 or None"))
+
+    def sleep_for(self, duration: datetime.timedelta | float) -> None:
+        """Set the wake time relative to the cluster's clock. See :meth:`ServeTurn.sleep_until`.
+
+        Args:
+            duration: A ``timedelta``, or seconds.
+
+        Raises:
+            Invalid: ``duration`` is not a duration.
+        """
+        if isinstance(duration, datetime.timedelta):
+            duration = duration.total_seconds()
+        self.sleep_until(self._clock() + finite_seconds(duration, "a timedelta or seconds"))
+
+    def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Return the agent's next message, which the save after this step consumes.
+
+        Args:
+            timeout: The seconds to wait for a message. By default the call does not wait.
+
+        Returns:
+            The message. None if the inbox is empty, or if the step has taken the 100 messages that one save can consume.
+            Without a timeout also None if the message arrived after the wake time, whose step comes first.
+        """
+        return None if self._is_full() else super().receive(timeout=timeout or 0)
+
+    def _is_full(self) -> bool:
+        return len(self._consumed) >= MAX_CONSUMED
+
+
+class _DueAgent(Owned):
+    """An owned agent that reads the messages of its grant without a request."""
+
+    def __init__(self, grant: Grant) -> None:
+        super().__init__(grant.own._db, grant.own.hold)
+        self._unread = grant.messages
+        self._next_wake: Callable[[], float | None] = lambda: None  # returns the wake time that later messages wait for
+
+    async def _next_message(self, timeout: float | None) -> Message | None:
+        message, wake = await super()._next_message(timeout), self._next_wake()
+        return message if timeout or not message or wake is None or _precedes(message, wake) else None
+
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+        self.check()
+        return [message for message in self._unread if message.number > after] or await super()._await_inbox(after, wait)
+
+    def _save_encoded(self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any) -> Version:
+        version = super()._save_encoded(data, content_type, messages=messages, **options)
+        self._unread = [message for message in self._unread if message.number not in messages.consume]
+        return version
+
+    def _first_unread(self) -> Message | None:
+        """Return the oldest known message that is not an answer."""
+        return next((message for message in self._unread if ANSWERS not in message.labels), None)
+
+    async def _read_first(self) -> Message | None:
+        """Read the inbox up to its oldest message that is not an answer, and return that message."""
+        while not (first := self._first_unread()):
+            if not (page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)):
+                break
+            self._unread = self._unread + page
+        return first
+
+
+class DueRunner(Runner[S]):
+    """Runs steps under one claim that :meth:`Hawser.serve` has got from the queue."""
+
+    def __init__(
+        self,
+        grant: Grant,
+        step: Callable[[Any], object],
+        without_slot: Callable[[], contextlib.AbstractContextManager[object]],
+        *,
+        start: S,
+        limit: float | None,
+        schema: str,
+        migrations: Mapping[str, Callable[[Any], Any]],
+        check: Callable[[Any], object] | None,
+    ) -> None:
+        grant.own = self._own = own = _DueAgent(grant)
+        health = HealthMonitor(own, failover=False, limit=limit)  # an agent has no standby, so only the limit ends a hang
+        options: dict[str, Any] = {"check": check, "health": health}
+        super().__init__(own._db, own.name, step, start, own.hold.ttl, False, limit, lambda _: False, schema, migrations, **options)
+        self._grant, self._clock, self._hold = grant, own._db._clock, own.hold
+        labels = grant.version.labels
+        self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
+        self._wake = _number(labels.get(UNFINISHED, labels.get(WAKE)))
+        self._is_unfinished, self._is_in_message = UNFINISHED in labels, UNFINISHED_MESSAGE in labels
+        self._without_slot = without_slot
+        self._handled = -math.inf  # the last wake time that a step has handled under this claim
+        # No unread message is older than this time. Such a grant shows that the inbox was empty after the wake time.
+        is_empty = grant.reason == "wake" and not (grant.failures or grant.may_have_messages or self._is_unfinished)
+        self._empty_until = self._wake if is_empty and self._wake is not None else -math.inf
+        self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
+
+    async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
+        """Run steps while the agent has work. Return the seconds to postpone the agent, or None. Raise the error of a step."""
+        own, failures = self._own, self._grant.failures
+        if self._grant.reason == "expired" and failures > 1:  # a step that keeps hanging or crashing must not stay first in line
+            return retry_delay(failures - 2)
+        own.hold._report = self._report
+        self._health.monitor(own.hold)
+        if self._grant.reason == "expired":
+            log_takeover(own.hold)
+        with self._health.running(is_scheduled=await can_suspend()):
+            own.hold.progress(self._limit)  # the program's check and migrations can hang too
+            self._saved = self._restore(own, self._grant.version)
+            own.hold.progress(None)
+            if self._grant.may_have_messages:
+                own._unread = own._inbox(0, 0)
+            end = None
+            while not is_stopped() and (end is None or now() < end):
+                end = end or now() + TIME_SLICE
+                woke, first = await self._is_wake_next(), self._first_message()
+                if not (woke or first or self._is_unfinished):
+                    await self._drop_answers()
+                    break
+                if await self._take_turn(woke, None if woke or self._is_unfinished else first):
+                    break
+                if first and self.retries:
+                    return self._defer_message(first.number)
+        return None
+
+    def _first_message(self) -> Message | None:
+        return None if self._kept.get(LISTEN) == "false" else self._own._first_unread()
+
+    async def _is_wake_next(self) -> bool:
+        """Report whether the next step handles the wake time: it has come, and no message has arrived before it."""
+        wake, first = self._wake, self._first_message()
+        if wake is None or (self._is_unfinished and self._is_in_message):
+            return False
+        if wake > 1000 * self._clock() and (not first or _precedes(first, wake)):
+            return False
+        if self.retries:  # the step for the wake time is unfinished, or the last step has left its message unread
+            return True
+        if not first and wake > self._empty_until and self._kept.get(LISTEN) != "false":
+            first = await self._own._read_first()
+            self._empty_until = self._empty_until if first else wake
+        return not first or (wake > self._handled and not _precedes(first, wake))  # a wake time that never advances yields
+
+    async def _take_turn(self, woke: bool, cause: Message | None) -> bool:
+        """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step."""
+        own = self._own
+        turn: ServeTurn[S] = ServeTurn(
+            own, self._state_for_step(own), functools.partial(self._save_unfinished, self.retries + 1), self._limit
+        )
+        turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
+        turn._questions.waiting = self._without_slot
+        if woke and self._wake is not None:
+            self._handled = self._wake
+        pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
+        own._next_wake = lambda: pending if turn._wake == pending else None
+        try:
+            with self._health.pulse.stepping(is_retry=False):
+                done = await self._run_step(turn)
+        finally:
+            turn._has_failed = True  # an effect that the step has left running must not set a deadline
+            own._next_wake = lambda: None  # breaks the reference cycle, so that the state is freed at once
+            own.hold.progress(None)
+        is_ignored = cause and cause is own._first_unread() and cause.number not in turn._consumed
+        retries = self.retries + 1 if is_ignored else 0
+        await self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
+        self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
+        return done
+
+    async def _save_unfinished(self, retries: int, turn: Any) -> None:
+        """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
+        wake = self._wake if turn._wake is None and turn.woke else turn._wake
+        labels = {UNFINISHED: "none" if wake is None else f"{wake:.0f}", **({} if turn.woke else {UNFINISHED_MESSAGE: "true"})}
+        await self._save(self._own, turn, {**self._labels(0, retries), **labels})
+
+    def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
+        return {**self._kept, **({} if wake is None else {WAKE: f"{wake:.0f}"}), **({RETRIES: str(retries)} if retries else {})}
+
+    def _defer_message(self, number: int) -> float:
+        """Return the delay for a message that a step did not receive. The delay ends at the wake time."""
+        log.warning("the step of agent %r did not receive message %d, and will run again later", self._own.name, number)
+        delay = retry_delay(self.retries - 1)
+        return delay if self._wake is None else min(delay, self._wake / 1000 - self._clock())
+
+    async def _drop_answers(self) -> None:
+        """Consume late answers. No step receives them, so they would keep the agent due."""
+        if late := [message.number for message in self._own._unread if ANSWERS in message.labels][:MAX_CONSUMED]:
+            await self._write(self._own, self._saved, self._content_type, self._labels(self._wake, 0), Messages(late))
+
+    def _read(self, own: Owned, version: Version) -> bytes:
+        return self._grant.load(lambda data, _: data) if version.number == own.head else super()._read(own, version)
+
+    async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
+        raise error  # the agent waits in the queue instead, where it needs no thread

@@ -1,0 +1,379 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Transactions on which the owners of agents vote: the initiator's side and the participant's side."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import datetime
+import json
+import logging
+import secrets
+import threading
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
+from .._base.scrub import scrub
+from .._base.transient import is_transient
+from .._base.version import LAST_SAVE, Version, header_of, moment
+from .._codec import state as _state
+from .._codec.schema import StateSchema
+from .._codec.unknown import UnknownFields
+from .._leases.hold import LONG_POLL
+from .._store.message import part_of, payload_of
+from .._tasks.calls import in_thread
+from .._tasks.scheduler import blocking
+from .._tasks.waits import Notifier, Wait
+from .._transport.http import Interrupt
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+    from .._store.agent import Owned
+
+log = logging.getLogger("hawserdb")
+
+TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
+PREPARE_TIME = 30.0  # seconds; a hung prepare must not lock the steps out of the state
+IN_STEP = "it is in the middle of a step"  # the prefix of the reason when a Go agent votes no only because it is busy
+MAX_REASON = 256  # bytes
+OVERWRITTEN = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement"
+MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two polls for a decision
+
+
+@dataclasses.dataclass(frozen=True)
+class TxnRequest:
+    """The request of a transaction to one agent, which ``prepare`` of :meth:`Hawser.run` receives."""
+
+    id: str
+    """The id of the transaction."""
+    payload: bytes
+
+    def json(self, as_: Any = None) -> Any:
+        """Decode the payload as JSON.
+
+        Args:
+            as_: A dataclass or a pydantic model to convert the payload to.
+
+        Returns:
+            A dict, a list or another JSON value, or an instance of ``as_``.
+        """
+        return _state.decode(self.payload, _state.JSON, as_)
+
+
+Prepare = Callable[[Any, TxnRequest], Any]
+
+
+async def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
+    """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
+    if not 0 < timeout <= MAX_TIMEOUT:
+        raise Invalid(f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
+    parts = [{"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])} for name, payload in payloads.items()]
+    deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
+    txn = secrets.token_hex(16)
+    body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
+    try:  # a retry at another node joins the same transaction; no attempt starts exactly at the deadline
+        decided = (await db._request("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout)).json()
+    except NotFound as error:
+        raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
+    except HawserError as error:
+        if error.code == "txn_aborted":
+            raise _aborted(db, txn, error.detail) from None
+        if error.retry == "never" and error.code != "request_expired":
+            raise
+        raise OutcomeUnknown(f"transaction {txn} may have committed; check the states of its agents: {error.detail}") from error
+    return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
+
+
+def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
+    """Return the error for an aborted transaction. It is transient unless a participant rejected the transaction."""
+    votes = []
+    with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline
+        votes = db.call("GET", "transactions/" + txn).json()["participants"]
+    against = [vote for vote in votes if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)]
+    if not against:
+        hint = (
+            "An owner votes only if it runs with prepare=. It votes between steps, and in turn.wait, turn.receive and turn.transact"
+        )
+        return Aborted(f"{detail}. {hint}", retry="backoff")
+    error = Aborted(detail)
+    error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
+    return error
+
+
+class Voter:
+    """Votes for an agent during one claim, while :meth:`run` runs in the background.
+
+    The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the saved state, and
+    a copy of the state of a waiting step. A vote contains none of that step's changes, so the step stays atomic
+    with its messages. ``unknown`` tracks the unknown fields of the step's state, and is None if the agent has none.
+    """
+
+    def __init__(
+        self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare, unknown: UnknownFields | None = None
+    ) -> None:
+        self._own, self._state_schema, self._prepare, self._unknown = own, state_schema, prepare, unknown
+        self.saved = saved
+        """The state of the newest version."""
+        self._unsaved = saved  # the state of the waiting step, with the changes of transactions applied
+        self._before: bytes | None = None  # that state when the step began to wait
+        self._is_operand = False  # the step may add the wait's result to a value that it read before the wait
+        self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
+        self._changed = Notifier()
+        self._interrupt = Interrupt(time.monotonic)
+        own.hold._on_end += [self._changed.notify, self._interrupt.abort]
+        self._lock = threading.Lock()  # guards the fields below
+        self._is_open = False
+        self._is_wanted = False  # a transaction holds the states, or is waiting for them
+        self._failure: Exception | None = None
+
+    def open(self, state: Any, *, is_operand: bool) -> None:
+        """Allow transactions while a step with this state waits."""
+        if self._before is None:
+            self._before = self._unsaved = self._encode(state)
+        self._is_operand = is_operand
+        self._open()
+
+    def _encode(self, state: Any) -> bytes:
+        """Encode the step's state, with its unknown fields."""
+        data, _ = _state.encode(state)
+        return self._unknown.add(data, state) if self._unknown else data
+
+    def _open(self) -> None:
+        with self._lock:
+            self._is_open = True
+        self._changed.notify()
+
+    async def close(self) -> None:
+        """Wait for the pending transaction, if any, and block further transactions."""
+
+        def try_to_close() -> bool:
+            self._is_open = self._is_open and self._is_wanted
+            return not self._is_open
+
+        await self._await(try_to_close)
+
+    async def resume(self, state: Any) -> Any:
+        """Block transactions, and return the step's state with their changes applied."""
+        await self.close()
+        if self._before is not None and self._unsaved != self._before:
+            if self._encode(state) != self._before:  # if the step catches this error, it is raised again before any save
+                raise HawserError("the step and a transaction both changed the state while the step was waiting", retry="backoff")
+            state = _patch(state, self._state_schema.decode(self._unsaved))
+            if self._unknown is not None:
+                self._unknown.find(self._unsaved, state)
+            self._unread = (self._before, self._unsaved) if self._is_operand else None
+        self._before = None
+        return state
+
+    def read(self, state: Any) -> None:
+        """Fail a step that has changed a transaction's value without reading it, as ``turn.state["n"] += turn.wait(f)`` does."""
+        if unread := self._unread:
+            if _overwrites(*(_state.decode(data, self._state_schema.content_type) for data in (*unread, _state.encode(state)[0]))):
+                raise HawserError(OVERWRITTEN, retry="backoff")
+            self._unread = None
+
+    def assign(self) -> None:
+        """Fail a step that replaces a state which it has not read since a transaction, as ``turn.state += turn.wait(f)`` does."""
+        if self._unread:
+            raise HawserError(OVERWRITTEN, retry="backoff")
+
+    async def between_steps(self, pause: Callable[[], Awaitable[object]] | None) -> bytes:
+        """Allow transactions while ``pause`` runs between two steps, and return the saved state."""
+        await self.close()
+        self._before, self._unread, self._unsaved = None, None, self.saved
+        self._open()
+        if pause:
+            await pause()
+        await self.close()
+        return self.saved
+
+    async def await_change(self, head: int) -> None:
+        """Wait until a transaction has created a version after ``head``."""
+        await self._await(lambda: self._own.head != head)
+
+    async def _await(self, condition: Callable[[], bool]) -> None:
+        """Wait until a condition holds, which is checked under the lock. Raise if the claim is lost or voting has failed."""
+
+        def holds() -> bool:
+            if self._failure:
+                raise self._failure
+            self._own.check()
+            with self._lock:
+                return condition()
+
+        while not await self._changed.wait_for(holds, LONG_POLL):
+            pass
+
+    async def run(self) -> None:
+        """Vote until the claim ends."""
+        own = self._own
+        while True:
+            try:
+                if (await self._poll_requests(min(own._poll, LONG_POLL))).get("turn"):
+                    await self._take_turn()
+            except (OwnershipLost, Fenced) as lost:
+                own.hold._lose(lost.detail)
+                return
+            except Exception as error:
+                if not is_transient(error):
+                    self._failure = error
+                    return
+                log.warning("agent %r will retry voting shortly: %s", own.name, scrub(str(error)))
+                await Wait(MAX_POLL)
+            finally:
+                with self._lock:
+                    self._is_wanted = False
+                self._changed.notify()
+
+    async def _poll_requests(self, wait: float) -> Any:
+        """Return the agent's pending transaction requests, and acknowledge the decisions that an earlier owner left open."""
+        own = self._own
+        own.check()
+        try:
+            answer = await own._db._request(
+                "GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait, interrupt=self._interrupt
+            )
+        except HawserError:
+            own.check()  # the end of the claim interrupts the request
+            raise
+        duties = answer.json()
+        for txn in duties["decided"]:
+            query = {"txn": txn["txn"], "committed": json.dumps(txn["state"] == "COMMITTED")}
+            with contextlib.suppress(NotFound):
+                own._db.call("DELETE", "votes/" + own.name, query=query, headers=own._fence())
+        return duties
+
+    async def _take_turn(self) -> None:
+        """Wait for access to the states, and hold it from the vote until the decision."""
+        with self._lock:
+            self._is_wanted = True
+        await self._await(lambda: self._is_open)
+        duties = await self._poll_requests(0)  # the step may have outlasted the transaction
+        if duties["head"] > self._own.head:
+            raise OwnershipLost(f"version {duties['head']}, which a previous owner voted for, must be loaded first")
+        if duties.get("turn"):
+            with blocking():  # prepare and the decision may depend on other agents of this process
+                self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
+
+    def _change(self, data: bytes, request: TxnRequest) -> bytes:
+        """Apply prepare to a state, and return the validated result."""
+        state, unknown = self._state_schema.decode(data), UnknownFields(self._state_schema.kind)
+        if self._unknown is not None:
+            unknown.find(data, state)
+        result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
+        kinds = {type(state), type(result)}
+        if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
+            raise TypeError(f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
+        state = state if result is None else result
+        data = unknown.add(_state.encode(state)[0], state)
+        self._state_schema.verify(self._state_schema.decode(data))
+        return data
+
+    def _vote(self, request: TxnRequest) -> None:
+        try:
+            saved = self._change(self.saved, request)
+            unsaved = saved if self._unsaved == self.saved else self._change(self._unsaved, request)
+        except Exception as error:
+            if not isinstance(error, VoteNo):
+                self._own.check()
+                if is_transient(error):
+                    raise
+                log.exception("agent %r votes no because prepare failed", self._own.name)
+            reason = str(error) if isinstance(error, VoteNo) else f"prepare failed with {type(error).__name__}"
+            text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MAX_REASON].decode(errors="ignore").strip()
+            self._cast("POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode())
+            return
+        self._vote_yes(request, saved)
+        if self._settle(request):
+            self.saved, self._unsaved = saved, unsaved
+
+    def _vote_yes(self, request: TxnRequest, state: bytes) -> None:
+        own = self._own
+        headers = {"Content-Type": self._state_schema.content_type, "Hawser-Instance": own._db.instance, **own._condition()}
+        headers |= {
+            "Idempotency-Key": secrets.token_hex(16),
+            **({"Hawser-Schema": self._state_schema.schema} if self._state_schema.schema else {}),
+        }
+        try:
+            self._cast("PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state)
+        except Invalid:  # a node of an earlier release accepts no label
+            self._cast("PUT", request, headers, state)
+
+    def _cast(self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes) -> None:
+        """Retry a vote until a node accepts it or rejects it as too late."""
+        own = self._own
+        while True:
+            try:
+                all_headers = {**headers, **own._fence()}
+                own._db.call(
+                    method, "votes/" + own.name, query={"txn": request.id}, headers=all_headers, body=body, write=method == "PUT"
+                )
+            except HawserError as error:
+                if isinstance(error, Conflict) or error.code in ("refused", "not_found", "request_mismatch", "request_expired"):
+                    return
+                if error.retry == "never" and error.code not in ("txn_locked", "storage_full"):
+                    raise
+                if isinstance(error, OutcomeUnknown) and method == "PUT":
+                    headers = {**headers, "Hawser-Attempt": "2"}
+                time.sleep(MAX_POLL)
+            else:
+                return
+
+    def _settle(self, request: TxnRequest) -> bool:
+        """Wait for the decision, and report whether it was a commit. After a commit, move the handle to the new version."""
+        own, pause = self._own, MIN_POLL
+        while True:
+            own.check()
+            try:
+                if not self._is_undecided(request.id):
+                    answer = own._db.call("GET", "agents/" + own.name)
+                    break
+            except HawserError as error:
+                if error.retry == "never":
+                    raise
+            time.sleep(pause)
+            pause = min(2 * pause, MAX_POLL)
+        newest = Version.of(answer.json()["version"])
+        if newest.number == own.head:
+            return False
+        if newest.txn != request.id:
+            raise OwnershipLost(f"version {newest.number} must be loaded first")
+        own._by_txn = (newest.number, own._last_save)
+        own._at(newest.number, answer.headers["Hawser-Seen"])
+        return True
+
+    def _is_undecided(self, txn: str) -> bool:
+        try:
+            return self._own._db.call("GET", "transactions/" + txn).json()["state"] in ("PENDING", "PREPARED")
+        except NotFound:
+            return False
+
+
+def _overwrites(before: Any, after: Any, now: Any) -> bool:
+    """Report whether a number or text that a transaction has changed was changed again. Lists are changed in place."""
+    if all(isinstance(value, dict) for value in (before, after, now)):
+        return any(_overwrites(before[key], after[key], now[key]) for key in before.keys() & after.keys() & now.keys())
+    return not isinstance(after, (dict, list)) and before != after != now
+
+
+def _patch(old: Any, new: Any) -> Any:
+    """Return ``new``, reusing the containers of ``old``, because ``turn.state["log"].append(turn.receive())`` refers to one."""
+    if type(old) is not type(new):
+        return new
+    if isinstance(old, list):
+        old[:] = [old[i] if old[i : i + 1] == [item] else item for i, item in enumerate(new)]
+    elif isinstance(old, dict):
+        items = {key: _patch(old.get(key), item) for key, item in new.items()}
+        old.clear()
+        old.update(items)
+    elif _state.kind_of(old):
+        for name in [field.name for field in dataclasses.fields(old)] if dataclasses.is_dataclass(old) else vars(new):
+            object.__setattr__(old, name, _patch(getattr(old, name, None), getattr(new, name)))
+    else:
+        return new
+    return old

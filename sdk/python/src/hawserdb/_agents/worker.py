@@ -1,0 +1,202 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Claims due agents for :meth:`Hawser.serve`, and gives each a thread or a task."""
+
+from __future__ import annotations
+
+import collections
+import concurrent.futures
+import contextlib
+import inspect
+import threading
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import Invalid, Unavailable
+from .._base.scrub import scrub
+from .._base.transient import is_transient, retry_after
+from .._base.wake import checked_prefix
+from .._codec import state as _state
+from .._leases.takeover import log_loss
+from .._tasks.calls import in_thread
+from .._tasks.scheduler import spawn
+from .._workers.health import HealthMonitor
+from .._workers.queue import Claimer, Grant, checked_grace, postpone
+from .run import log, require_functions
+from .serve import MAX_DELAY, DueRunner, retry_delay
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+
+STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
+POLL = 0.1  # seconds between two checks for a stop; a signal handler must not set an event on which its own thread waits
+# A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such threads are limited.
+MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
+# The steps that may wait for answers without a slot, unless the concurrency is higher. Each has a connection and a thread.
+MAX_ASKING = 500
+
+
+class Worker:
+    """One call of :meth:`Hawser.serve`. ``options`` are passed to :class:`DueRunner`.
+
+    With ``is_scheduled``, the agents are tasks of the scheduler. Otherwise each agent has a thread.
+    """
+
+    def __init__(
+        self,
+        db: Hawser,
+        prefix: str,
+        step: Callable[[Any], object],
+        concurrency: int,
+        ttl: float,
+        grace: float,
+        *,
+        is_scheduled: bool = False,
+        **options: Any,
+    ) -> None:
+        require_functions(step=step, check=options["check"])
+        for what, function in (("the step", step), ("check", options["check"])):
+            if inspect.iscoroutinefunction(function):
+                raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
+        if not isinstance(concurrency, int) or concurrency < 1:
+            raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
+        if (limit := options["limit"]) is not None and not (isinstance(limit, int | float) and limit > 0):
+            raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
+        grace = checked_grace(grace)
+        _state.encode(options["start"])
+        prefix = checked_prefix(prefix)
+        self._step, self._concurrency, self._grace, self._options = step, concurrency, grace, options
+        self._ttl, self._is_scheduled = ttl, is_scheduled
+        self._claimer = Claimer(db, prefix, ttl, serve=True)
+        self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
+        self._changed = threading.Condition()
+        self._running: set[Grant] = set()
+        self._stuck: set[Grant] = set()
+        self._asking = collections.Counter[Grant]()  # the open questions of each step that waits for an answer
+        self._is_stopped = False
+
+    def run(self, should_stop: Callable[[], bool]) -> None:
+        """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
+        with self._health.running():
+            claiming = in_thread(self._claim_all)
+            try:
+                while not (should_stop() or concurrent.futures.wait([claiming], POLL).done):
+                    pass
+            finally:
+                self._stop()
+                try:
+                    with self._changed:
+                        self._changed.wait_for(lambda: not self._running, self._grace)
+                    concurrent.futures.wait([claiming], self._grace)
+                finally:
+                    self.abort()
+            if claiming.done():
+                claiming.result()
+
+    def _stop(self) -> None:
+        with self._changed:
+            self._is_stopped = True
+            self._changed.notify_all()
+        self._claimer.stop()
+
+    def abort(self) -> None:
+        """Stop claiming, and release the agents whose steps are still running."""
+        self._stop()
+        with self._changed:
+            running = list(self._running)
+        for grant in running:
+            grant.own.hold._lose("serve has stopped")
+
+        async def release(grant: Grant) -> None:
+            grant.release()
+
+        # The releases run in parallel, because each may time out. After the TTL, the remaining claims have expired.
+        releases = [spawn(release(grant), "hawserdb call", is_scheduled=self._is_scheduled) for grant in running]
+        concurrent.futures.wait(releases, 2 * self._ttl)
+
+    def _free(self) -> int:
+        busy = len(self._running) - len(self._running.intersection(self._asking))
+        return self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0)
+
+    @contextlib.contextmanager
+    def _without_slot(self, grant: Grant) -> Iterator[None]:
+        """Free the slot of a step while it waits for an answer, because the recipient may need that slot.
+
+        The step then continues without waiting for a slot: it may hold a lock that the other steps need.
+        """
+        with self._changed:
+            if grant not in self._asking and len(self._asking) >= (limit := max(MAX_ASKING, self._concurrency)):
+                raise Unavailable(f"{limit} steps of this worker already wait for answers; a retry of the step gets its answer")
+            self._asking[grant] += 1
+            self._changed.notify_all()
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._asking[grant] -= 1
+                if not self._asking[grant]:
+                    del self._asking[grant]
+
+    def _claim_all(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._is_stopped or self._free() > 0)
+                if self._is_stopped:
+                    return
+                free = self._free()
+            for grant in self._claimer.claim(free):
+                self._start(grant)
+
+    def _start(self, grant: Grant) -> None:
+        """Serve an agent in the background, or return it to the queue."""
+        own = grant.own
+        own.hold._log_loss = lambda reason: self._on_loss(grant, reason)
+        with self._changed:
+            is_declined = sum(other.own.name == own.name for other in self._stuck) >= MAX_STUCK_PER_AGENT
+            is_accepted = not (self._is_stopped or is_declined or own.hold._reason)
+            if is_accepted:
+                self._running.add(grant)
+        if is_accepted:
+            spawn(self._serve(grant), "hawserdb call", is_scheduled=self._is_scheduled)
+            return
+        if is_declined:
+            log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)
+            postpone(own, MAX_DELAY)
+        grant.release()
+
+    def _on_loss(self, grant: Grant, reason: str) -> None:
+        """Free the slot of an agent whose claim is lost, because its step may never return."""
+        log_loss(grant.own.hold, reason)
+        with self._changed:
+            if grant in self._running:
+                self._running.remove(grant)
+                self._stuck.add(grant)
+                self._changed.notify_all()
+
+    async def _serve(self, grant: Grant) -> None:
+        try:
+            if (delay := await self._run_steps(grant)) is not None:
+                postpone(grant.own, delay)
+        finally:
+            grant.release()
+            with self._changed:
+                self._running.discard(grant)
+                self._stuck.discard(grant)
+                self._changed.notify_all()
+
+    async def _run_steps(self, grant: Grant) -> float | None:
+        """Return the seconds to postpone the agent, or None."""
+        runner = None
+        try:
+            runner = DueRunner(grant, self._step, lambda: self._without_slot(grant), **self._options)
+            return await runner.serve(lambda: self._is_stopped)
+        except BaseException as error:  # not even sys.exit() in a step may stop the other agents
+            if grant.own.hold._reason:
+                return None
+            delay = retry_delay(grant.failures + (runner.retries if runner else 0))
+            is_outage = isinstance(error, Exception) and is_transient(error)
+            delay = max(delay, retry_after(error)) if isinstance(error, Exception) else delay
+            reason = scrub(f"{type(error).__name__}: {error}")
+            log.warning("agent %r will retry in %.1f s: %s", grant.own.name, delay, reason, exc_info=not is_outage)
+            return delay

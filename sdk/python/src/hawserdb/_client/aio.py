@@ -1,0 +1,797 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The asyncio API. It shares all logic with the synchronous client, and runs that logic in the module _tasks.scheduler."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+import inspect
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
+
+from .._agents.question import Questions
+from .._agents.registry import AsyncService, Registration
+from .._agents.run import Runner, Turn, is_transient, require_functions
+from .._agents.serve import ServeTurn
+from .._agents.votes import TIMEOUT, TxnRequest, transact
+from .._agents.worker import GRACE, STEP_LIMIT, Worker
+from .._base.errors import OwnershipLost
+from .._base.version import Version
+from .._leases.hold import TTL, Hold
+from .._store.agent import Agent, Owned
+from .._store.effect import Policy, Scalar, bind
+from .._store.message import Message
+from .._store.receipt import GRACE_PERIOD
+from .._store.several import Transaction
+from .._store.stream_writer import StreamWriter
+from .._store.streams import StreamEvent, StreamReader
+from .._store.watch import Event, Watch
+from .._tasks.calls import in_thread
+from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS
+from .._tasks.scheduler import Task, blocking, scheduler
+from .._tasks.waits import Pending, block, resolve
+from .._workers.health import Checks, HealthMonitor
+from .aio_effect import LoopCall
+from .client import ASKER_TTL, Hawser
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+P = ParamSpec("P")
+T = TypeVar("T")
+S = TypeVar("S")
+
+CONCURRENCY = 100  # the default of serve
+
+
+async def _call(function: Callable[..., T], *args: Any, always: bool = False) -> T:
+    """Await a short call, which waits only for a node's response. Unless ``always``, a cancellation drops a queued call."""
+    loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+    done: asyncio.Future[None] = loop.create_future()
+    results: list[T] = []
+    errors: list[BaseException] = []
+
+    def finish() -> None:
+        if not done.cancelled():
+            done.set_result(None)
+
+    def run() -> None:
+        if done.cancelled() and not always:
+            return
+        try:
+            results.append(context.run(function, *args))
+        except BaseException as error:
+            errors.append(error)
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(finish)
+
+    scheduler().calls.submit(run)
+    await done
+    if errors:
+        raise errors.pop()
+    return results.pop()
+
+
+async def _finish(outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False) -> T:
+    """Await work of another thread. A cancellation calls ``stop``, and waits until the work has ended unless ``leave``."""
+    waiter = asyncio.wrap_future(outcome)
+    try:
+        return await asyncio.shield(waiter)
+    except asyncio.CancelledError:
+        waiter.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
+        if stop:
+            await _call(stop, always=True)
+        if not leave:
+            await asyncio.wait([waiter])
+        raise
+
+
+async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave: bool = False) -> T:
+    """Await a call that may block for long, on a dedicated thread. See :func:`_finish` for ``stop`` and ``leave``."""
+    return cast("T", await _finish(in_thread(function), stop, leave=leave))
+
+
+async def _run(coroutine: Coroutine[Any, Any, T], stop: Callable[[], object] | None = None, *, leave: bool = False) -> T:
+    """Await a coroutine of the package as a task of the scheduler. See :func:`_finish` for ``stop`` and ``leave``."""
+    return await _finish(Task(coroutine).outcome, stop, leave=leave)
+
+
+async def _poll(coroutine: Coroutine[Any, Any, T], *, leave: bool = True) -> T:
+    """Do what :func:`_run` does for a coroutine that a cancellation may interrupt at any wait."""
+    task = Task(coroutine)
+    return await _finish(task.outcome, task.cancel, leave=leave)
+
+
+async def _throttle(writer: StreamWriter) -> None:
+    """Wait until a stream's writer accepts more values."""
+    if writer.is_full:
+        await _poll(writer.await_capacity())
+
+
+class _LoopBridge:
+    """Calls user functions from a thread of this package, and runs their coroutines on the user's event loop."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
+        self.loop = loop or asyncio.get_running_loop()
+        self._running: concurrent.futures.Future[Any] | None = None
+        self._closed = False
+
+    def call(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Call a function, and block until its coroutine has ended."""
+        with blocking():
+            return block(resolve(self.start(function, *args)))
+
+    def start(self, function: Callable[..., Any], *args: Any) -> Any:
+        """Call a function, and return its result, or :class:`Pending` if it has returned a coroutine."""
+        if self._closed:
+            raise concurrent.futures.CancelledError
+        with contextlib.nullcontext() if inspect.iscoroutinefunction(function) else blocking():
+            result = function(*args)
+        if not inspect.iscoroutine(result):
+            return result
+        running = self._running = asyncio.run_coroutine_threadsafe(result, self.loop)
+        if self._closed:
+            running.cancel()
+        return Pending(running)
+
+    def cancel(self) -> None:
+        """Cancel the running coroutine."""
+        if self._running:
+            self._running.cancel()
+
+    def close(self) -> None:
+        """Cancel the running coroutine, and refuse further calls."""
+        self._closed = True
+        self.cancel()
+
+
+def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """Return the async version of a method."""
+
+    @functools.wraps(method)
+    async def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return await _call(functools.partial(method, self.sync, *args, **kwargs))
+
+    return call
+
+
+def _iterated(method: Callable[Concatenate[Any, P], Iterator[T]]) -> Callable[Concatenate[Any, P], AsyncIterator[T]]:
+    """Return the async version of a method that returns an iterator."""
+    end = object()
+
+    @functools.wraps(method)
+    async def each(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[T]:
+        items = method(self.sync, *args, **kwargs)
+        while (item := await _call(next, items, end)) is not end:
+            yield cast("T", item)
+
+    return each
+
+
+@contextlib.asynccontextmanager
+async def _held(hold: Hold, timeout: float | None) -> AsyncIterator[None]:
+    """Hold a claim or lock during a block. If it is lost, cancel the task that runs the block."""
+    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    assert task is not None  # noqa: S101
+    is_inside = is_lost = False
+
+    def cancel() -> None:
+        nonlocal is_lost
+        if is_inside:
+            is_lost = True
+            task.cancel()
+
+    try:
+        try:
+            await _poll(hold._await_ownership(timeout), leave=False)
+            hold.on_lost = lambda: loop.call_soon_threadsafe(cancel)
+            is_inside = True
+            hold.check()  # the loop may have been blocked since the grant
+            yield
+        finally:
+            is_inside = False
+            await _call(hold.release, always=True)
+    except asyncio.CancelledError:
+        if not is_lost:
+            raise
+        if sys.version_info >= (3, 11):
+            task.uncancel()
+        hold.check()
+
+
+class AsyncAgent:
+    """An :class:`Agent` whose methods are awaited."""
+
+    def __init__(self, sync: Agent) -> None:
+        self.sync = sync
+        self.name = sync.name
+
+    @property
+    def head(self) -> int:
+        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
+        return self.sync.head
+
+    save = _awaited(Agent.save)
+    load = _awaited(Agent.load)
+    show = _awaited(Agent.show)
+    versions = _iterated(Agent.versions)
+    delete = _awaited(Agent.delete)
+    undelete = _awaited(Agent.undelete)
+    unclaim = _awaited(Agent.unclaim)
+    resolve_effect = _awaited(Agent.resolve_effect)
+    rollback = _awaited(Agent.rollback)
+    pin = _awaited(Agent.pin)
+    remove = _awaited(Agent.remove)
+    diff = _awaited(Agent.diff)
+    send = _awaited(Agent.send)
+    observe = _awaited(Agent.observe)
+    sign_stream = _awaited(Agent.sign_stream)
+
+    def follow_stream(self, *, after: str | None = None) -> AsyncStreamReader:
+        """Read the agent's output stream, with ``async for``. See :meth:`Agent.follow_stream` for parameters and errors."""
+        return AsyncStreamReader(self.sync.follow_stream(after=after))
+
+    async def fork(self, name: str, *, version: int | None = None) -> AsyncAgent:
+        """Create a new agent from a version of this agent. See :meth:`Agent.fork` for parameters, result and errors."""
+        return AsyncAgent(await _call(functools.partial(self.sync.fork, name, version=version)))
+
+    async def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Wait for the agent's next message. See :meth:`Agent.receive` for parameters and result."""
+        message = await _poll(self.sync._next_message(timeout))
+        if message:
+            self.sync._taken = message.number
+        return message
+
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Awaitable[Scalar]],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    async def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make a call that must not happen twice. See :meth:`Agent.effect`; ``call`` may be a coroutine function.
+
+        When the claim is lost, a running call gets 30 seconds to end before it is cancelled, so that its result can be recorded.
+        """
+        on_loop = LoopCall(bind(id, call, args, kwargs, key_as))
+
+        def stop() -> None:
+            try:
+                self.sync._fence()
+            except OwnershipLost:
+                on_loop.cancel(GRACE_PERIOD)
+            else:
+                on_loop.cancel(0)
+
+        return await _run(self.sync._effect(id, on_loop, args, on_unknown, key_as, as_), stop)
+
+    @contextlib.asynccontextmanager
+    async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:
+        """Own the agent during an ``async with`` block. See :meth:`Agent.claim`.
+
+        When the ownership is lost, the block is cancelled and raises :class:`OwnershipLost`.
+        """
+        hold = Hold(self.sync._db, "claims", self.name, ttl, {"priority": priority})
+        async with _held(hold, timeout):
+            yield AsyncOwned(Owned(self.sync._db, hold))
+
+
+class AsyncOwned(AsyncAgent):
+    """An :class:`Owned` whose methods are awaited, from :meth:`AsyncAgent.claim`."""
+
+    sync: Owned
+
+    @property
+    def hold(self) -> Hold:
+        """The claim on the agent."""
+        return self.sync.hold
+
+    def check(self) -> None:
+        """Check that this process still owns the agent. See :meth:`Owned.check` for errors."""
+        self.sync.check()
+
+
+class AsyncTurn(Generic[S]):
+    """The argument of a step of :meth:`AsyncHawser.run`; see :class:`Turn`. It is valid until the step returns."""
+
+    def __init__(self, turn: Turn[S]) -> None:
+        self.sync = turn
+        self.agent = AsyncOwned(turn.agent)
+        self.send = turn.send
+        self.answer = turn.answer
+        self.progress = turn.progress
+
+    @property
+    def state(self) -> S:
+        """The agent's state, for the step to change."""
+        return self.sync.state
+
+    @state.setter
+    def state(self, state: S) -> None:
+        self.sync.state = state
+
+    @contextlib.asynccontextmanager
+    async def _allow_transactions(self, *, is_operand: bool = True) -> AsyncIterator[None]:
+        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
+        if self.sync._voter:
+            self.sync._voter.open(self.state, is_operand=is_operand)
+        try:
+            yield
+        finally:
+            await self._resume()
+
+    async def _resume(self) -> None:
+        if voter := self.sync._voter:
+            with self.sync._waiting("a transaction"):
+                await _run(voter.close())
+            block(self.sync._resume())  # this does not wait, because the voter is closed
+
+    async def wait(self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any) -> Any:
+        """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
+        if call is not None:
+            async with self._allow_transactions():
+                return await (call(*args) if callable(call) else call)
+        voter, head = self.sync._voting(), self.agent.head
+        async with self._allow_transactions(is_operand=False):
+            with self.sync._waiting("a transaction"):
+                return await _poll(voter.await_change(head))
+
+    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
+        async with self._allow_transactions(is_operand=False):
+            with self.sync._waiting("a transaction"):
+                return await _run(transact(self.sync.agent._db, payloads, timeout), leave=True)
+
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Awaitable[Scalar]],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    async def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make an external call once for all repetitions of the step. See :meth:`Turn.effect`."""
+        with self.sync._effect():
+            return await self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+
+    def check(self) -> None:
+        """Check that this process still owns the agent. See :meth:`Turn.check` for errors."""
+        self.sync.check()
+
+    async def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Wait for the agent's next message, which the save after this step consumes. See :meth:`Turn.receive`."""
+        async with self._allow_transactions():
+            with self.sync._waiting("a message"):
+                message = await self.agent.receive(timeout=timeout)
+        if message:
+            self.sync._consume(message)
+        return message
+
+    async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
+        """Send a question to another agent, and wait for the answer. See :meth:`Turn.ask` for parameters, result and errors."""
+        with self.sync._waiting("an answer"):
+            return await _poll(self.sync._questions.ask(agent, question, timeout))
+
+    async def stream(self, value: Any) -> None:
+        """Append a value to the agent's output stream. See :meth:`Turn.stream` for parameters and errors."""
+        await _throttle(self.sync._stream.add(value))
+
+    async def save(self) -> None:
+        """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
+        await self._resume()
+        await _run(self.sync._save_now())  # a cancelled step must not run again while its save is in flight
+
+
+class AsyncServeTurn(AsyncTurn[S]):
+    """The argument of a step of :meth:`AsyncHawser.serve`; see :class:`ServeTurn`."""
+
+    sync: ServeTurn[S]
+
+    def __init__(self, turn: ServeTurn[S]) -> None:
+        super().__init__(turn)
+        self.woke = turn.woke
+        """Whether the agent's wake time has come. The save after this step clears that wake time."""
+        self.sleep_until = turn.sleep_until
+        self.sleep_for = turn.sleep_for
+
+    async def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Return the agent's next message, by default without waiting. See :meth:`ServeTurn.receive`."""
+        return None if self.sync._is_full() else await super().receive(timeout=timeout or 0)
+
+
+class AsyncWatch:
+    """A :class:`Watch` for ``async for``. It ends when the task that waits for it is cancelled."""
+
+    def __init__(self, begin: Callable[[], Watch]) -> None:
+        self._begin = begin
+        self._watch: Watch | None = None
+
+    async def __aenter__(self) -> Self:
+        watch = self._begin()
+        try:
+            await _poll(watch._connect())
+        except BaseException:
+            watch.close()
+            raise
+        self._watch = watch
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the watch."""
+        if self._watch:
+            self._watch.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> Event:
+        if self._watch is None:
+            await self.__aenter__()
+        watch = cast("Watch", self._watch)
+        try:
+            event = watch._events.popleft() if watch._events else await _poll(watch._next(), leave=False)
+        except asyncio.CancelledError:
+            watch.close()
+            raise
+        if event is None:
+            raise StopAsyncIteration
+        return event
+
+
+class AsyncStreamReader:
+    """A :class:`StreamReader` for ``async for`` and ``async with``. After a cancelled wait, it continues without loss."""
+
+    def __init__(self, sync: StreamReader) -> None:
+        self.sync = sync
+
+    async def __aenter__(self) -> Self:
+        try:
+            await _poll(self.sync._connect())
+        except BaseException:
+            self.close()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stop reading."""
+        self.sync.close()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> StreamEvent:
+        if not self.sync._events:
+            await _poll(self.sync._fill(), leave=False)
+        if not self.sync._events:
+            raise StopAsyncIteration
+        return self.sync._events.popleft()
+
+
+class AsyncTransaction:
+    """The states of agents, which are saved together at the end of the block."""
+
+    def __init__(self, sync: Transaction) -> None:
+        self.sync = sync
+
+    async def load(self, name: str) -> Any:
+        """Load the state of an agent; changes to it are saved. See :meth:`Transaction.load` for parameters and result."""
+        return await _call(self.sync.__getitem__, name)
+
+    async def save(self, name: str, state: Any) -> None:
+        """Save a state at the end of the block. See :meth:`Transaction.save` for parameters."""
+        await _call(self.sync.__setitem__, name, state)
+
+
+class AsyncHawser:
+    """A :class:`Hawser` whose methods are awaited. It takes the same arguments."""
+
+    def __init__(
+        self,
+        url: str | None = None,
+        *,
+        namespace: str | None = None,
+        token: str | None = None,
+        timeout: float = 10,
+        token_file: str | None = None,
+        tls_ca: str | None = None,
+        tls_client_cert: str | None = None,
+        tls_client_key: str | None = None,
+        context: str | None = None,
+        stream_ttl: float | None = None,
+    ) -> None:
+        self.sync = Hawser(
+            url,
+            namespace=namespace,
+            token=token,
+            timeout=timeout,
+            token_file=token_file,
+            tls_ca=tls_ca,
+            tls_client_cert=tls_client_cert,
+            tls_client_key=tls_client_key,
+            context=context,
+            stream_ttl=stream_ttl,
+        )
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the watches and stream readers, and close the connections. See :meth:`Hawser.close`."""
+        self.sync.close()
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of all calls."""
+        return self.sync.namespace
+
+    @property
+    def instance(self) -> str:
+        """The name that identifies this process to others, for example in lists of owners."""
+        return self.sync.instance
+
+    call = _awaited(Hawser.call)
+
+    def agent(self, name: str) -> AsyncAgent:
+        """Return a new handle for an agent, which need not exist. See :meth:`Hawser.agent` for parameters and errors."""
+        return AsyncAgent(self.sync.agent(name))
+
+    agents = _iterated(Hawser.agents)
+    set_retention = _awaited(Hawser.set_retention)
+    remove_retention = _awaited(Hawser.remove_retention)
+
+    async def save_all(self, states: Mapping[AsyncAgent, Any]) -> list[Version]:
+        """Save several agents at once or none. See :meth:`Hawser.save_all`."""
+        return await _call(self.sync.save_all, {agent.sync: state for agent, state in states.items()})
+
+    @contextlib.asynccontextmanager
+    async def transaction(self) -> AsyncIterator[AsyncTransaction]:
+        """Change several agents together or not at all. See :meth:`Hawser.transaction`.
+
+        >>> async def pay():
+        ...     async with AsyncHawser() as hawser, hawser.transaction() as t:
+        ...         await t.save("alice", {"balance": 70})
+        ...         await t.save("bob", {"balance": 30})
+        >>> asyncio.run(pay())
+        """
+        transaction = Transaction(self.sync)
+        yield AsyncTransaction(transaction)
+        await _call(transaction._commit)
+
+    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
+        return await _run(transact(self.sync, payloads, timeout), leave=True)
+
+    @contextlib.asynccontextmanager
+    async def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        labels: Mapping[str, str] | None = None,
+        load: Callable[[], float] | None = None,
+        check: Callable[[], object] | None = None,
+        ttl: float = TTL,
+    ) -> AsyncIterator[None]:
+        """Register as an instance of a service during a block. See :meth:`Hawser.register`; ``check`` may be async."""
+        bridge = _LoopBridge()
+        registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: bridge.call(check)), ttl)
+        try:
+            await _wait(registration.start, lambda: None, leave=True)
+            yield
+        finally:
+            await _call(registration.stop, always=True)
+            bridge.close()
+
+    def service(self, name: str, **policy: Any) -> AsyncService:
+        """Return a client that calls the instances of a service. See :meth:`Hawser.service`."""
+        return AsyncService(self.sync.service(name, **policy))
+
+    def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
+        """Watch the events of agents and locks, with ``async for``. See :meth:`Hawser.watch` for parameters."""
+        return AsyncWatch(functools.partial(Watch, self.sync, prefix, list(kinds), after))
+
+    async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
+        """Send a question to an agent, and wait for the answer. See :meth:`Hawser.ask` for parameters and result."""
+        async with AsyncAgent(self.sync._asker()).claim(ttl=ASKER_TTL) as own:
+            questions = Questions(own.sync)
+            try:
+                return await _poll(questions.ask(agent, question, timeout), leave=False)
+            finally:
+                await _call(questions.close)
+
+    @contextlib.asynccontextmanager
+    async def lock(self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1) -> AsyncIterator[Hold]:
+        """Hold a lock during an ``async with`` block. See :meth:`Hawser.lock`."""
+        hold = Hold(self.sync, "locks", name, ttl, {"capacity": capacity})
+        async with _held(hold, timeout):
+            yield hold
+
+    async def run(
+        self,
+        name: str,
+        step: Callable[[AsyncTurn[S]], Awaitable[object]],
+        *,
+        start: S,
+        ttl: float = TTL,
+        once: bool = False,
+        step_limit: float | None = None,
+        transient: Callable[[Exception], bool] = is_transient,
+        schema: str = "",
+        migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
+        checks: Checks | None = None,
+        failover: bool = True,
+        wait_for_resolution: bool = False,
+    ) -> S:
+        """Run an agent in steps, which are coroutines. See :meth:`Hawser.run`.
+
+        When the claim is lost, the step is cancelled. Checks may be coroutine functions.
+        """
+        require_functions(check=check, prepare=prepare)
+        bridge, callback_bridge = _LoopBridge(), _LoopBridge()
+
+        def start_step(turn: Turn[S]) -> object:
+            turn.agent.hold.on_lost = bridge.cancel
+            return bridge.start(step, AsyncTurn(turn))
+
+        def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
+            return Pending(asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop))
+
+        options: dict[str, Any] = {
+            "wait_for_resolution": wait_for_resolution,
+            "check": check and (lambda state: callback_bridge.call(check, state)),
+            "prepare": prepare and (lambda state, request: callback_bridge.call(prepare, state, request)),
+            "health": HealthMonitor(self.sync.agent(name), checks, failover, step_limit, finish),
+        }
+        runner = Runner(self.sync, name, start_step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
+
+        def stop() -> None:
+            bridge.close()
+            runner.stop()
+            callback_bridge.close()
+
+        return await _run(runner.run(), stop)
+
+    async def serve(
+        self,
+        prefix: str,
+        step: Callable[[AsyncServeTurn[S]], Awaitable[object]],
+        *,
+        start: S,
+        concurrency: int | None = None,
+        ttl: float = TTL,
+        step_limit: float | None = STEP_LIMIT,
+        schema: str = "",
+        migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        stop: asyncio.Event | None = None,
+        grace: float = GRACE,
+    ) -> None:
+        """Run a coroutine step whenever an agent below a prefix is due. See :meth:`Hawser.serve`.
+
+        A step is cancelled when it loses its claim or exceeds ``step_limit``. ``stop`` lets the running steps finish,
+        and cancelling this call cancels them at once.
+        """
+        require_functions(step=step, check=check)
+        loop = asyncio.get_running_loop()
+
+        def start_step(turn: ServeTurn[S]) -> object:
+            bridge = _LoopBridge(loop)
+            turn.agent.hold.on_lost = bridge.close
+            turn.check()
+            return bridge.start(step, AsyncServeTurn(turn))
+
+        options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
+        options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
+        concurrency = CONCURRENCY if concurrency is None else concurrency
+        worker = Worker(self.sync, prefix, start_step, concurrency, ttl, grace, is_scheduled=True, **options)
+        await _wait(functools.partial(worker.run, (stop or asyncio.Event()).is_set), worker.abort)

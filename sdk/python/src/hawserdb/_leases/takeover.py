@@ -1,0 +1,72 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Logs why an agent moved to another process, in both processes."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import logging
+from typing import Any
+
+from .._base.errors import HawserError
+from .._base.version import moment as parse_time
+from .hold import Hold
+from .lease import hang
+
+log = logging.getLogger("hawserdb")
+
+TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
+LOOKBACK = datetime.timedelta(seconds=10)  # a problem this shortly before an owner's last renewal explains its silence
+
+
+def log_loss(hold: Hold, reason: str) -> None:
+    """Log the loss of a claim at once. A step that hangs never notices the loss."""
+    problem = "" if "no progress" in reason else hang(hold._hang_detector.silence)
+    log.warning("this process lost ownership of agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
+
+
+def log_takeover(hold: Hold) -> None:
+    """Log why the previous owner lost the agent, unless that owner released it."""
+    if hold._epoch <= 1 or not hold.lease:
+        return
+    with contextlib.suppress(HawserError):
+        for holder in hold._db.call("GET", hold._path, timeout=TIMEOUT).json()["holders"]:
+            event = _first_owner_change(hold, since=holder["since"])
+            if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
+                event = _first_owner_change(hold, since=event["since"], until=holder["since"])
+            if event:
+                log.warning("this process is taking over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
+
+
+def follows_expired_claim(hold: Hold) -> bool:
+    """Report whether an owner that saved nothing has lost the agent by expiry, between its newest version and this claim."""
+    version = hold._grant.get("version")
+    # The grant and the end of a claim each add 1 to the epoch, so most claims need no request.
+    if not version or hold._epoch <= version["epoch"] + 2:
+        return False
+    with contextlib.suppress(HawserError):
+        return any(event.get("reason") == "expired" for event in _history(hold, since=version["created_at"]))
+    return False
+
+
+def _last_problem(hold: Hold, loss: Any) -> str:
+    """Return a clause with the problem that an owner reported before its lease expired, or ""."""
+    if loss.get("reason") != "expired" or not loss.get("since"):
+        return ""
+    with contextlib.suppress(HawserError):
+        events = _history(hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"])
+        changes = [m for m in events if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")]
+        if changes and changes[-1]["kind"] == "UNHEALTHY":
+            return f"; before that, {changes[-1]['text']}"
+    return ""
+
+
+def _first_owner_change(hold: Hold, **span: str) -> Any:
+    """Return the first loss or takeover of the agent in the cluster's history, or None."""
+    return next((event for event in _history(hold, **span) if event["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
+
+
+def _history(hold: Hold, **span: str) -> Any:
+    return hold._db.call("GET", "cluster/history", query={"agent": hold.name, **span}, timeout=TIMEOUT).json()["moments"]

@@ -1,0 +1,824 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Handles that load, save and claim agents."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import datetime
+import hashlib
+import json
+import logging
+import math
+import secrets
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, overload
+
+from .._base.errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
+from .._base.version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of
+from .._base.wake import wake_labels
+from .._codec import delta as _delta
+from .._codec import state as _state
+from .._codec.save_cache import SaveCache
+from .._leases.hold import LONG_POLL, TTL, Hold, held, now
+from .._tasks import hang as _hang
+from .._tasks.waits import block
+from .._transport.http import BYTES_PER_SECOND
+from .batch import MAX_PART, SaveBatcher
+from .effect import Policy, Scalar, bind, resolution_of, run_once
+from .message import ANSWERS, NO_MESSAGES, Message, Messages
+from .several import Saving, save_all
+from .streams import URL_TTL, StreamReader, StreamURL, sign
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+    from .._transport.http import Answer
+    from .stream_writer import StreamWriter
+
+T = TypeVar("T")
+D = TypeVar("D")
+log = logging.getLogger("hawserdb")
+
+# A handle searches for a delta if a state has at least this size and the node is remote. The search takes about 1 ms per MiB.
+# A delta that follows from the encoding of a JSON state needs no search, so the handle sends it to every node.
+MIN_DELTA = 64 << 10
+
+
+def time_for(size: int) -> float:
+    """Return the whole seconds that a node may need to process a state of ``size`` bytes."""
+    return 2 * size // BYTES_PER_SECOND
+
+
+class Unchanged(Exception):
+    """The caller already has the newest version."""
+
+
+class _Missing:
+    """Marks an omitted default, because None is a valid default."""
+
+
+MISSING = _Missing()
+
+
+@dataclass(frozen=True)
+class _UnconfirmedSave:
+    """A save whose response was lost. The next save determines whether it was applied."""
+
+    parent: int
+    sha256: str
+    labels: Mapping[str, str]
+    schema: str
+    messages: Messages
+
+    def made(self, version: Version, instance: str) -> bool:
+        """Report whether this save created ``version``."""
+        return (self.parent, self.sha256, instance) == (version.parent, version.sha256, version.instance)
+
+
+class Agent:
+    """A handle that loads and saves the state of one agent. Get it from :meth:`Hawser.agent`.
+
+    Each save builds on the version that the handle last loaded or saved. A handle that has loaded
+    nothing can only create the agent. Use a handle in one thread at a time. Two handles for one
+    agent detect each other's saves with :class:`Conflict`.
+    """
+
+    _poll = LONG_POLL
+
+    def __init__(self, db: Hawser, name: str) -> None:
+        if not isinstance(name, str):
+            raise TypeError(f"the agent name must be a string, not {name!r}")
+        self._db = db
+        self.name = db._name_of(name)
+        self.head = 0
+        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
+        self._seen: str | None = None
+        self._lost: _UnconfirmedSave | None = None
+        self._saves_often = False
+        """Whether the handle makes frequent small changes. It then sends deltas unless the state is small and the node is local."""
+        self._cache = SaveCache()
+        self._taken = 0
+        """The number of the last message that receive has returned."""
+        self._claim_headers: Mapping[str, str] = {}
+        """The headers with which the next save ends its lease, or requires an unowned agent."""
+        self._batcher: SaveBatcher | None = None
+        """Combines the small saves of this handle with those of other handles."""
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.name!r} at version {self.head}>"
+
+    def _fence(self) -> dict[str, str]:
+        """Return the fencing header, if this process owns the agent."""
+        given = self._db._given.get(f"{self._db.namespace}/{self.name}")
+        return {"Hawser-Fence": given} if given else {}
+
+    def save(
+        self,
+        state: Any,
+        *,
+        labels: Mapping[str, str] | None = None,
+        schema: str = "",
+        overwrite: bool = False,
+        consume: Iterable[Message] = (),
+        send: Iterable[tuple[str, Any]] = (),
+        wake: tuple[str, datetime.datetime | datetime.timedelta] | None = None,
+    ) -> Version:
+        """Save a state as the next version. The save, ``consume`` and ``send`` are one atomic change.
+
+        >>> agent.save({"step": 1}, labels={"model": "small"}).number
+        1
+
+        Args:
+            state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and bytes unchanged.
+            labels: Labels for the version.
+            schema: The name of the state's format.
+            overwrite: Save even if another writer has saved since the last load.
+            consume: Messages to remove from the agent's inbox.
+            send: Messages to send, as pairs of an agent's name and a payload.
+            wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve` of that prefix runs
+                a step. A later save replaces or removes the wake time.
+
+        Returns:
+            The new version.
+
+        Raises:
+            Conflict: Another writer has saved since the last load, and ``overwrite`` is not set.
+            Fenced: Another process owns the agent.
+            Invalid: The state cannot be stored as JSON, or ``wake`` is not valid for this agent.
+            TooLarge: The state or a message exceeds its limit.
+            OutcomeUnknown: The response was lost, and the state may have been saved.
+        """
+        data, content_type = self._cache.encode(state)
+        if wake is not None:
+            # Only claims refresh the estimate of the cluster's time, so an ordinary client's estimate may be old.
+            clock = self._db._clock.read if self._db._clock.is_test else time.time
+            labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
+        messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
+        return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
+
+    def _save_encoded(
+        self,
+        data: bytes,
+        content_type: str,
+        *,
+        labels: Mapping[str, str] | None = None,
+        schema: str = "",
+        overwrite: bool = False,
+        messages: Messages = NO_MESSAGES,
+        hints: Sequence[tuple[int, int]] = (),
+    ) -> Version:
+        """Save bytes of any content type, as :meth:`save` does. ``hints`` are passed to :meth:`SaveCache.delta`."""
+        if overwrite and messages:
+            raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
+        digest = self._cache.sha256(data)
+        headers = {
+            "Content-Type": content_type,
+            "Repr-Digest": f"sha-256=:{base64.b64encode(digest).decode()}:",
+            "Hawser-Instance": self._db.instance,
+            **header_of(labels),
+        }
+        if schema:
+            headers["Hawser-Schema"] = schema
+
+        def write() -> Version:
+            if messages:
+                return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages)])[0]
+            return self._made(self._put(data, headers, overwrite, hints), data)
+
+        this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages)
+        try:
+            return write()
+        except OutcomeUnknown:
+            self._lost = this
+            raise
+        except Conflict as conflict:
+            lost, self._lost = self._lost, None
+            current = conflict.version
+            if lost and current and lost.made(current, self._db.instance):
+                self.head = current.number
+                if lost == this:
+                    return current
+            elif not overwrite:  # otherwise another process has just created the agent
+                raise
+        return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
+
+    def _put(self, data: bytes, headers: dict[str, str], overwrite: bool, hints: Sequence[tuple[int, int]]) -> Answer:
+        """Send a state, or a delta against the previous state."""
+        base = self._cache.base[1]
+        delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
+        if delta is None:
+            return self._write("PUT", data, headers, overwrite)
+        headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
+        try:
+            kinds = {"Content-Type": _delta.CONTENT_TYPE, "Hawser-Content-Type": headers["Content-Type"]}
+            # However short the delta is, the node restores the base and rebuilds the whole state.
+            return self._write("PUT", delta, {**headers, **kinds}, wait=time_for(len(base) + len(data)))
+        except HawserError as error:
+            if error.code != "keyframe_needed":
+                raise
+        return self._write("PUT", data, {**headers, "Hawser-Attempt": "2"})
+
+    def _write(
+        self,
+        method: str,
+        data: bytes | None,
+        headers: Mapping[str, str],
+        overwrite: bool = False,
+        path: str = "state/",
+        wait: float = 0,
+        query: Mapping[str, str] | None = None,
+    ) -> Answer:
+        """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
+        condition = self._condition()
+        if overwrite:
+            condition = self._latest()
+        key = headers.get("Idempotency-Key") or secrets.token_hex(16)
+        all_headers = {"Idempotency-Key": key, **headers, **condition, **self._fence(), **self._claim_headers}
+        if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
+            return cast("Answer", self._batcher.send(method, path + self.name, query, all_headers, data))
+        return self._db.call(method, path + self.name, query=query, headers=all_headers, body=data, write=True, wait=wait)
+
+    def _condition(self) -> dict[str, str]:
+        condition = {"If-Match": f'"{self.head}"'} if self.head else {"If-None-Match": "*"}
+        return {**condition, "Hawser-Seen": self._seen} if self._seen else condition
+
+    def _condition_part(self) -> dict[str, Any]:
+        """Return the condition and the fence for this agent's part of a multi-agent save."""
+        part: dict[str, Any] = {"if_match": self.head}
+        if self._seen:
+            part["seen"] = self._seen
+        fence = self._fence()
+        return {**part, "fence": fence["Hawser-Fence"]} if fence else part
+
+    def _at(self, head: int, seen: str, state: bytes = b"") -> None:
+        """Record the version on which the next save builds, and its state if known."""
+        self.head, self._seen, self._lost = head, seen, None
+        self._cache.keep(head, state, may_search=self._may_search(state))
+
+    def _may_search(self, base: bytes) -> bool:
+        """Report whether searching for a delta against ``base`` is worth its CPU time."""
+        is_large, is_remote = len(base) >= MIN_DELTA, not self._db._transport.is_local
+        return (is_large or is_remote) if self._saves_often else (is_large and is_remote)
+
+    def _latest(self) -> dict[str, str]:
+        """Return the condition headers for a write that overwrites the current version."""
+        try:
+            answer = self._db.call("GET", "agents/" + self.name)
+        except NotFound:
+            return {"If-None-Match": "*"}
+        return {"Hawser-Seen": answer.headers["Hawser-Seen"]}
+
+    def _made(self, answer: Answer, state: bytes = b"") -> Version:
+        version = Version.of(answer.json())
+        self._at(version.number, answer.headers["Hawser-Seen"], state)
+        return version
+
+    @overload
+    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None) -> Any: ...
+    @overload
+    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any) -> Any: ...
+    @overload
+    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, as_: type[T]) -> T: ...
+    @overload
+    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: D, as_: type[T]) -> T | D: ...
+    def load(
+        self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any = MISSING, as_: Any = None
+    ) -> Any:
+        """Load the newest state, on which the next save builds.
+
+        With ``version`` or ``label``, load an older state and leave the handle's position unchanged.
+
+        >>> state = agent.load(default={"step": 0})
+        >>> state["step"] += 1
+        >>> agent.save(state).number
+        1
+
+        Args:
+            version: The number of the version to load.
+            label: Labels that the version must have.
+            default: The value to return if the agent does not exist.
+            as_: A dataclass or a pydantic model to convert the state to. ``bytes`` returns the state as it is stored.
+
+        Returns:
+            The state, or ``default``.
+
+        Raises:
+            NotFound: There is no such agent or version, and no ``default`` is given.
+            VersionGone: The version was removed.
+            Corrupt: The state does not match its checksum.
+        """
+        try:
+            return self._load(lambda state, kind: _state.decode(state, kind, as_), version=version, label=label)
+        except NotFound:
+            if default is MISSING:
+                raise
+            return default
+
+    def _load(
+        self,
+        read: Callable[[bytes, str], T],
+        *,
+        version: int | None = None,
+        label: Mapping[str, str] | None = None,
+        unless: int = 0,
+        wait: float = 0,
+    ) -> T:
+        """Call ``read`` with a state and its content type, and return the result. Raise Unchanged if ``unless`` is the newest."""
+        query: dict[str, Any] = filter_of(label)
+        if version is not None:
+            query["version"] = version
+        headers = {"If-None-Match": f'"{unless}"'} if unless else None
+        try:
+            answer = self._db.call("GET", "state/" + self.name, query=query, headers=headers, wait=wait)
+        except NotFound:
+            if not query:
+                self.head, self._seen, self._lost = 0, None, None
+            raise
+        if answer.status == 304:
+            raise Unchanged
+        number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
+        digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
+        if f"sha-256=:{digest}:" != answer.headers["Repr-Digest"]:
+            raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
+        state = read(answer.body, answer.headers["Content-Type"])
+        if not query:
+            self._at(number, answer.headers["Hawser-Seen"], answer.body)
+        return state
+
+    def show(self) -> AgentInfo:
+        """Describe the agent.
+
+        Returns:
+            The cluster's information about the agent, such as its owner.
+
+        Raises:
+            NotFound: The agent does not exist.
+        """
+        return AgentInfo.of(self._db.call("GET", "agents/" + self.name).json())
+
+    def versions(self, *, limit: int | None = None, label: Mapping[str, str] | None = None) -> Iterator[Version]:
+        """List the versions of the agent.
+
+        Args:
+            limit: The maximum number of versions.
+            label: Labels that the versions must have.
+
+        Yields:
+            The versions, newest first.
+        """
+        return map(Version.of, self._db._pages("versions/" + self.name, "versions", filter_of(label), limit))
+
+    def delete(self, *, purge: bool = False) -> None:
+        """Delete the agent with all of its versions. :meth:`Agent.undelete` can restore it for 7 days.
+
+        Args:
+            purge: Delete the agent permanently. This also works for an agent that is already deleted.
+
+        Raises:
+            Conflict: Another writer has saved since the last load.
+            NotFound: The agent does not exist.
+            Fenced: Another process owns the agent.
+        """
+        if self.head == 0:
+            with contextlib.suppress(*[NotFound] if purge else []):
+                info = self.show()
+                self.head = info.version.number if info.version else 0 if purge else info.head
+        if self.head:
+            self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
+        else:
+            self._db.call("DELETE", "state/" + self.name, query={"purge": "true"}, headers=self._fence(), write=True)
+        self.head, self._seen = 0, None
+
+    def undelete(self) -> Version:
+        """Restore an agent that was deleted within the last 7 days. Load it before you save.
+
+        Returns:
+            The newest version of the agent.
+
+        Raises:
+            NotFound: There is no deleted agent to restore.
+        """
+        return Version.of(self._db.call("POST", "undelete/" + self.name, write=True).json())
+
+    def unclaim(self, reason: str) -> None:
+        """Take the agent from its owner, and allow anyone to write until the next claim.
+
+        Args:
+            reason: Why the claim is ended.
+        """
+        body, headers = json.dumps({"reason": reason}).encode(), {"Hawser-Instance": self._db.instance}
+        self._db.call("POST", "open/" + self.name, headers=headers, body=body, write=True)
+
+    def rollback(self, version: int) -> Version:
+        """Save the state of an earlier version as a new version. No version is lost.
+
+        >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
+        >>> agent.rollback(1).number
+        3
+        >>> agent.load()
+        {'step': 1}
+
+        Args:
+            version: The number of the earlier version.
+
+        Returns:
+            The new version.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: The version was removed.
+            Conflict: Another writer has saved since the last load.
+            Fenced: Another process owns the agent.
+        """
+        if self.head == 0:
+            info = self.show()
+            self.head = info.version.number if info.version else info.head
+        body = json.dumps({"version": version}).encode()
+        return self._made(self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/"))
+
+    def fork(self, name: str, *, version: int | None = None) -> Agent:
+        """Create a new agent from a version of this agent.
+
+        >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
+        >>> agent.fork("writer/what-if", version=1).load()
+        {'step': 1}
+
+        Args:
+            name: The name of the new agent.
+            version: The number of the version; by default the newest.
+
+        Returns:
+            A handle for the new agent.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: The version was removed.
+        """
+        new = self._db.agent(name)
+        body = json.dumps({"from": {"agent": self.name, "version": version or 0}}).encode()
+        headers = {"Hawser-Instance": self._db.instance, "Idempotency-Key": secrets.token_hex(16)}
+        new._made(self._db.call("POST", "fork/" + new.name, headers=headers, body=body, write=True))
+        return new
+
+    def pin(self, version: int, *, pinned: bool = True) -> None:
+        """Pin a version, so that retention does not remove it.
+
+        Args:
+            version: The number of the version.
+            pinned: False removes the pin.
+
+        Raises:
+            NotFound: There is no such agent or version.
+        """
+        self._db.call("POST", "pin/" + self.name, body=json.dumps({"version": version, "pinned": pinned}).encode())
+
+    def remove(self, *versions: int) -> None:
+        """Remove versions permanently: all of them or none.
+
+        Args:
+            *versions: The numbers of the versions. Versions that are already gone are ignored.
+
+        Raises:
+            HawserError: With the code ``"refused"``, if a version is the newest, is pinned or is in a cut.
+        """
+        self._db.call("POST", "remove/" + self.name, body=json.dumps({"versions": versions}).encode())
+
+    def diff(self, old: int, new: int) -> Diff:
+        """Compare two versions.
+
+        >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
+        >>> agent.diff(1, 0).changes
+        [Change(kind='changed', path='/step', old='1', new='2')]
+
+        Args:
+            old: The number of the first version; 0 is the newest.
+            new: The number of the second version; 0 is the newest.
+
+        Returns:
+            The changes from ``old`` to ``new``.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: One of the versions was removed.
+        """
+        return Diff.of(self._db.call("GET", "diff/" + self.name, query={"from": old, "to": new}).json())
+
+    def send(self, payload: Any, *, labels: Mapping[str, str] | None = None, create: bool = False) -> int:
+        """Send a message to the agent. The message stays in the inbox until a save consumes it.
+
+        Args:
+            payload: The content of the message.
+            labels: Labels for the message.
+            create: Create the agent if it does not exist. Its first step then gets the ``start`` state.
+
+        Returns:
+            The number of the message in the inbox.
+
+        Raises:
+            NotFound: The agent does not exist, and ``create`` is not set.
+            TooLarge: The message exceeds its limit.
+        """
+        return self._db._sender.send(self.name, payload, labels, create)
+
+    def receive(self, *, timeout: float | None = None) -> Message | None:
+        """Wait for the agent's next message.
+
+        A message stays in the inbox until a save consumes it; in a step, :meth:`Turn.receive` arranges
+        that. A new handle starts again with the oldest message.
+
+        >>> version = agent.save({"topics": []})
+        >>> number = agent.send("ropes")
+        >>> message = agent.receive()
+        >>> agent.save({"topics": [message.json()]}, consume=[message]).number
+        2
+
+        Args:
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The message, or None after the timeout.
+        """
+        message = block(self._next_message(timeout))
+        if message:
+            self._taken = message.number
+        return message
+
+    async def _next_message(self, timeout: float | None) -> Message | None:
+        """Return the next message as receive does, without advancing the handle's position in the inbox."""
+        end, after = None if timeout is None else now() + timeout, self._taken
+        while True:
+            remaining = math.inf if end is None else max(end - now(), 0)
+            messages = await self._await_inbox(after, min(remaining, self._poll))
+            for message in messages:
+                if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
+                    return message
+                after = message.number
+            if not messages and remaining <= self._poll:  # only a read that lasts until the deadline shows that nothing came
+                return None
+
+    def _inbox(self, after: int, wait: float) -> list[Message]:
+        return block(self._await_inbox(after, wait))
+
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+        """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds if there are none."""
+        query = {"after": after, "wait_ms": int(1000 * wait)}
+        answer = await self._db._request("GET", "messages/" + self.name, query=query, wait=wait)
+        return [Message.of(m) for m in answer.json()["messages"]]
+
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make a call to the outside that must not happen twice, and return its result.
+
+        The result is recorded under ``id``, and later calls return it without calling again, in
+        any process and after a rollback. It is kept as JSON: without ``as_``, a tuple comes back
+        as a list, a date as a string, and a dataclass or a model as a dict, even from the first call.
+        A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its types.
+        A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
+        processes get :class:`EffectResultGone`. While the cluster is away, the result waits for
+        up to five minutes to be recorded.
+
+        Args:
+            id: The name of the effect within the agent. A repeated step must compute the same id.
+            call: The function that makes the call.
+            *args: Positional arguments for ``call``.
+            on_unknown: What to do if an earlier attempt failed or its process died. ``"retry"`` calls again,
+                ``"ask"`` raises until the effect is resolved, and ``"skip"`` always raises.
+                The default is ``"retry"`` with ``key_as``, and ``"ask"`` without.
+            key_as: The parameter of ``call`` that gets an idempotency key, which is the same for all attempts.
+            as_: The type of the result, such as a dataclass, a pydantic model or ``list[Receipt]``.
+            **kwargs: Keyword arguments for ``call``. Pass one that has the name of a parameter above with a lambda.
+
+        Returns:
+            The recorded result, converted to ``as_`` if that is given.
+
+        Raises:
+            EffectUnknown: The outcome of an earlier attempt is unknown, and the policy is ``"ask"``.
+            EffectSkipped: The outcome of an earlier attempt is unknown, and the policy is ``"skip"``.
+            EffectFailed: An earlier attempt raised :class:`NotDone`, or the effect was resolved as failed.
+            EffectResultGone: The effect has happened, and the journal does not have its result.
+            Invalid: The result does not match ``as_``. The effect stays recorded.
+
+        >>> version = agent.save({"orders": [7]})
+        >>> def pay(order):
+        ...     print("paying for", order)
+        ...     return "receipt"
+        >>> agent.effect("pay order 7", pay, "order 7")
+        paying for order 7
+        'receipt'
+        >>> agent.effect("pay order 7", pay, "order 7")
+        'receipt'
+        """
+        return block(self._effect(id, bind(id, call, args, kwargs, key_as), args, on_unknown, key_as, as_))
+
+    async def _effect(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        args: tuple[Any, ...],
+        on_unknown: Policy | None,
+        key_as: str | None,
+        as_: Any,
+    ) -> Any:
+        with contextlib.ExitStack() as stack:
+            for detector in self._hang_detectors():
+                stack.enter_context(detector.in_effect())
+            return await run_once(self, name, function, args, on_unknown, key_as, as_)
+
+    def resolve_effect(
+        self,
+        id: str,  # noqa: A002
+        state: Literal["done", "failed", "retry"],
+        *,
+        reason: str,
+        result: Any = None,
+        force: bool = False,
+    ) -> None:
+        """Record the outcome of an effect that has raised :class:`EffectUnknown`.
+
+        Args:
+            id: The id of the effect.
+            state: ``"done"`` if the effect happened. ``"retry"`` if it did not happen and the next attempt should
+                make the call. ``"failed"`` if it did not happen and must not happen.
+            reason: How you found out the outcome.
+            result: The result that :meth:`Agent.effect` returns after ``"done"``.
+            force: Resolve the effect even though its process still owns the agent.
+        """
+        body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
+        self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
+
+    def follow_stream(self, *, after: str | None = None) -> StreamReader:
+        """Read the agent's output stream, and wait for new events. The agent need not exist yet.
+
+        Args:
+            after: The id of the last event that you have seen, or ``"now"``. By default the reader starts at the oldest event.
+
+        Returns:
+            An iterator of :class:`StreamEvent`. It raises :class:`HawserError` with the code ``"compacted"`` if the
+            events after its position have expired.
+        """
+        return StreamReader(self, after)
+
+    def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
+        """Create a URL with which a browser can read the agent's output stream, and nothing else. The agent need not exist yet.
+
+        Args:
+            ttl: The seconds for which the URL is valid, at most 7 days.
+
+        Returns:
+            The signed URL. Treat it as a secret.
+
+        Raises:
+            Invalid: ``ttl`` is out of range.
+        """
+        return sign(self, ttl)
+
+    def _hang_detectors(self) -> set[_hang.HangDetector]:
+        """Return the hang detectors that an effect of this handle concerns. A step may use any handle."""
+        current = _hang.current.get()
+        return {current} if current else set()
+
+    def observe(self, /, **metrics: float) -> str:
+        """Report metrics, which the cluster compares with the agent's earlier metrics to detect anomalies.
+
+        The cluster keeps the newest 500 sets of metrics, and evaluates them from the 51st on.
+        ``hawser agent anomalies`` and the console show an anomalous set for an hour. If the cluster is
+        unavailable, full or too old, the set is dropped.
+
+        >>> for n in range(50):
+        ...     odd = agent.observe(latency=200 + n % 9, tokens=900 + n)
+        >>> agent.observe(latency=4000, tokens=925)
+        'latency is 4000, its median 204'
+
+        Args:
+            **metrics: The value of each metric.
+
+        Returns:
+            A description of the anomaly, or ``""`` if there is none.
+
+        Raises:
+            Invalid: A value is not a finite number.
+        """
+        for name, value in metrics.items():
+            if not isinstance(value, SupportsFloat) or not math.isfinite(value):
+                raise Invalid(f"metric {name!r} must be a finite number, not {value!r}")
+        body = json.dumps({"metrics": {name: float(value) for name, value in metrics.items()}}).encode()
+        try:
+            return str(self._db.call("POST", "metrics/" + self.name, body=body).json()["odd"])
+        except HawserError as error:
+            if error.retry == "never" and error.code not in ("unimplemented", "storage_full"):
+                raise
+            log.info("dropped the metrics of agent %r: %s", self.name, error)
+            return ""
+
+    @contextlib.contextmanager
+    def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> Iterator[Owned]:
+        """Own the agent during a ``with`` block. No other process can write to it in that time.
+
+        >>> with agent.claim() as own:
+        ...     state = own.load(default={"step": 0})
+        ...     own.save({"step": state["step"] + 1}).number
+        1
+
+        Args:
+            ttl: The seconds for which this process may be dead, suspended or disconnected before the next one gets the agent.
+            timeout: The seconds to wait for the agent; by default there is no limit.
+            priority: Waiting processes with a higher priority get the agent first.
+
+        Yields:
+            A handle whose writes raise :class:`OwnershipLost` once the claim is lost.
+
+        Raises:
+            Busy: The agent did not become free within ``timeout``.
+            Invalid: ``ttl`` is out of range.
+        """
+        with held(Hold(self._db, "claims", self.name, ttl, {"priority": priority}), timeout) as hold:
+            yield Owned(self._db, hold)
+
+
+class Owned(Agent):
+    """A handle for an agent that this process owns, from :meth:`Agent.claim`. It starts at the newest version."""
+
+    def __init__(self, db: Hawser, hold: Hold) -> None:
+        super().__init__(db, hold.name)
+        self.hold = hold
+        self._writer: StreamWriter | None = None  # created when a turn first streams
+        self.head, self._seen = hold._grant["head"], hold._seen
+        self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
+        newest = hold._grant.get("version") or {}
+        label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
+        self._by_txn = (
+            self.head,
+            int(label) if label.isdecimal() else self.head,
+        )  # a version number, and the value of _last_save for it
+
+    @property
+    def _last_save(self) -> int:
+        """The newest version that no transaction created. A retried step sees the same value despite transactions."""
+        number, last_save = self._by_txn
+        return last_save if number == self.head else self.head
+
+    def check(self) -> None:
+        """Check that this process still owns the agent.
+
+        Raises:
+            OwnershipLost: Another process may own the agent by now.
+        """
+        self.hold.check()
+
+    def _fence(self) -> dict[str, str]:
+        self.check()
+        self.hold._hang_detector.touch()
+        return {"Hawser-Fence": self.hold.fence}
+
+    def _hang_detectors(self) -> set[_hang.HangDetector]:
+        return {self.hold._hang_detector, *super()._hang_detectors()}
+
+    async def _await_inbox(self, after: int, wait: float) -> list[Message]:
+        self.check()
+        with self.hold._hang_detector.waiting():
+            return await super()._await_inbox(after, wait)

@@ -1,0 +1,271 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Effects: external calls that must not happen twice."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import inspect
+import json
+import logging
+import secrets
+import time
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
+
+from .._base.errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
+from .._codec import state as _state
+from .._codec.convert import convert
+from .._codec.values import Values
+from .._tasks.waits import Wait
+from .message import payload_of
+from .receipt import Receipt, Stage, receipts_of
+from .turn_stream import EffectStream
+
+if TYPE_CHECKING:
+    from .agent import Agent
+
+Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
+"""The types that the journal returns unchanged. A subclass, such as an enum of strings, comes back as its base."""
+Policy = Literal["retry", "ask", "skip"]
+log = logging.getLogger("hawserdb")
+
+RECORD_TIME = 300.0  # seconds for which recording an outcome is retried while the cluster is unavailable
+MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
+MOST_RESULT = MAX_RESULT  # deprecated alias
+NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
+PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
+PACKED_KEYS = {PACKED, PACKED + "_types"}
+
+
+class NotCalled(Exception):
+    """The function of an effect was not started."""
+
+
+def bind(
+    name: str, call: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], key_as: str | None
+) -> Callable[..., Any]:
+    """Return the function of an effect with its keyword arguments.
+
+    Mistakes are refused before the effect begins. Afterwards a TypeError would leave its outcome unknown.
+    """
+    if not callable(call):
+        raise TypeError(
+            f"effect {name!r} requires a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))"
+        )
+    if not kwargs:
+        return call
+    if key_as in kwargs:
+        raise TypeError(f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument")
+    try:
+        inspect.signature(call, follow_wrapped=False).bind(*args, **kwargs, **({key_as: ""} if key_as else {}))
+    except ValueError:  # a built-in function without a signature
+        pass
+    except TypeError as error:
+        raise TypeError(f"the function of effect {name!r} does not accept its arguments: {error}") from None
+    return functools.partial(call, **kwargs)
+
+
+async def run_once(
+    agent: Agent, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
+) -> Any:
+    """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
+    if inspect.iscoroutinefunction(call):
+        raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
+    if isinstance(as_, str):
+        raise TypeError(f"as_= of effect {name!r} must be a type, not the string {as_!r}")
+    with receipts_of(agent._db).use(agent.name, name) as receipt:
+        effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt, as_)
+        result = await effect.run(lambda key: call(*args, **({key_as: key} if key_as else {})))
+    try:
+        return result if as_ is None else convert(result, as_)
+    except Invalid as error:
+        raise Invalid(f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: {error}") from error
+
+
+class _Effect:
+    """One attempt at an effect."""
+
+    def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
+        self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
+        self._what = f"effect {name!r} of {agent.name!r}"
+        self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then
+
+    async def run(self, call: Callable[[str], Any]) -> Any:
+        receipt = self._receipt
+        try:
+            entry = self._begin()
+            if not entry["run"]:
+                return self._recall(entry)
+        except EffectResultGone:
+            if receipt.stage != Stage.NOT_KEPT:
+                receipt.stage = Stage.NOTHING
+                raise
+            return self._result()
+        self._agent._fence()  # this process may have been paused since it began the effect
+        receipt.stage = Stage.NOTHING
+        stream = EffectStream(self._name)
+        try:
+            result = await stream.call(call, entry["key"])
+        except NotCalled:
+            receipt.stage = Stage.NOT_CALLED
+            raise
+        except NotDone as reason:
+            receipt.stage, receipt.failed = Stage.NOT_RECORDED, _reason_of(reason)
+            await self._record()
+            raise
+        if inspect.isawaitable(result):
+            self._refuse(result)
+        receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode_as(result, self._as)
+        receipt.value = result if receipt.data is None else None
+        await self._record()
+        stream.commit()
+        return self._result()
+
+    def _refuse(self, awaitable: object) -> NoReturn:
+        """Reject an awaitable result, because its call may never be made."""
+        if inspect.iscoroutine(awaitable):
+            awaitable.close()
+        raise TypeError(
+            f"the function of {self._what} returned {type(awaitable).__name__}, which is never awaited; "
+            "use AsyncHawser, and await every call inside the function"
+        )
+
+    def _begin(self) -> Any:
+        """Begin the effect. First record any outcome that an earlier attempt could not record."""
+        receipt = self._receipt
+        if receipt.stage == Stage.NOT_RECORDED:
+            try:
+                self._finish()
+            except HawserError as error:
+                if error.code not in ("request_mismatch", "not_found", "invalid"):
+                    raise
+                receipt.stage = Stage.NOTHING  # the journal has a different outcome, or will never accept this one
+        if receipt.stage != Stage.NOT_CALLED:  # otherwise keep the nonce, by which the journal recognizes the earlier attempt
+            receipt.nonce = secrets.token_hex(16)
+        receipt.stage = receipt.stage or Stage.NOT_CALLED
+        entry = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
+        if entry["run"]:
+            receipt.stage, receipt.failed, receipt.data, receipt.value = Stage.NOT_CALLED, "", None, None
+        elif receipt.stage == Stage.NOT_CALLED:
+            receipt.stage = Stage.NOTHING
+        return entry
+
+    def _recall(self, entry: Mapping[str, Any]) -> Any:
+        """Return the recorded result of an effect that must not run again, or raise the error that explains its absence."""
+        if entry["state"] == "done":
+            data = payload_of(entry, "result")
+            if data == NOT_KEPT:  # an upgraded node returns this error itself
+                raise EffectResultGone(
+                    f"{self._what} was executed and will not run again, but its result could not be stored; continue without it"
+                )
+            return _decode(data, strict=self._as is None)
+        if entry["state"] == "failed":
+            raise EffectFailed(f"{self._what} is recorded as failed and will not run again: {entry['reason']}")
+        detail = f"{self._what} began at {entry['begun_at']}, and its outcome is unknown"
+        if self._policy == "skip":
+            raise EffectSkipped(detail)
+        unknown = EffectUnknown(detail)
+        unknown._effect = (self._agent._db.namespace, self._agent.name, self._name)
+        raise unknown
+
+    def _result(self) -> Any:
+        """Return the result of this process's call in the form in which other processes read it."""
+        receipt = self._receipt
+        if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a retried step would find the iterator exhausted
+            receipt.stage = Stage.NOTHING
+        return receipt.value if receipt.data is None else _decode(receipt.data)
+
+    async def _record(self) -> None:
+        """Record the outcome, retrying while the cluster is unavailable."""
+        end = time.monotonic() + RECORD_TIME
+        while True:
+            try:
+                return self._finish()
+            except HawserError as error:
+                if (error.retry == "never" and error.code not in ("deadline", "canceled")) or time.monotonic() >= end:
+                    raise
+                log.warning("the outcome of %s is not recorded yet: %s", self._what, error)
+            await Wait(0.1)
+
+    def _finish(self) -> None:
+        """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""
+        receipt = self._receipt
+        if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
+            with contextlib.suppress(TooLarge):  # nodes that are not upgraded have a lower limit
+                self._call("PUT", {"failed": receipt.failed} if receipt.failed else {}, {}, body=receipt.data or b"")
+                receipt.stage = Stage.NOTHING
+                return
+        self._call("PUT", {}, {}, body=NOT_KEPT)
+        receipt.stage = Stage.NOT_KEPT
+        why = "is not JSON serializable" if receipt.data is None else f"is too large ({len(receipt.data)} bytes)"
+        log.warning(
+            "the result of %s %s: the effect is recorded without a result, so other processes cannot read it", self._what, why
+        )
+
+    def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **kwargs: Any) -> Any:
+        headers = {"Idempotency-Key": self._receipt.nonce, **self._fence, **headers}
+        path = "effects/" + self._agent.name
+        return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **kwargs).json()
+
+
+def _encode(result: Any) -> bytes | None:
+    """Encode a result as JSON, or return None. This function never raises, because the call has already happened."""
+    with contextlib.suppress(Exception):
+        data, kind = _state.encode(result)
+        if kind == _state.JSON and not _is_packed(json.loads(data)):
+            return data
+    return _pack(result, exact=False)
+
+
+def _pack(result: Any, *, exact: bool) -> bytes | None:
+    """Return a result as JSON with a list of its types, or None if it cannot be stored."""
+    with contextlib.suppress(Exception):
+        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)})
+        _decode(data)  # another process must be able to read it
+        return data
+    return None
+
+
+def _encode_as(result: Any, as_: Any) -> bytes | None:
+    """Return what _encode returns, unless ``as_`` would restore another value from it: then also record the types.
+
+    That is the case for an instance of a subclass, or a field with the type Any that holds a date.
+    """
+    data = _encode(result)
+    if as_ is None or data is None:
+        return data
+    with contextlib.suppress(Exception):  # raised by the class's own code
+        if convert(_decode(data), as_) == result:
+            return data
+    packed = _pack(result, exact=True)
+    return packed if packed and len(packed) <= MAX_RESULT and json.loads(packed)[PACKED + "_types"] else data
+
+
+def resolution_of(state: str, result: Any) -> dict[str, str]:
+    """Return the fields of a resolution that contain its result."""
+    if state != "done":
+        if result is not None:
+            raise Invalid(f'a result is allowed only if the effect is "done", not {state!r}')
+        return {}
+    if (data := _encode(result)) is None:
+        raise Invalid(f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value")
+    return {"result": data.decode()}
+
+
+def _decode(data: bytes, *, strict: bool = True) -> Any:
+    """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
+    value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
+    return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
+
+
+def _is_packed(value: Any) -> bool:
+    return isinstance(value, dict) and value.keys() == PACKED_KEYS
+
+
+def _reason_of(error: Exception) -> str:
+    """Return an error's message as printable text within the node's length limit."""
+    text = "".join(c if c.isprintable() else " " for c in str(error)[:MAX_REASON])
+    return text.encode()[:MAX_REASON].decode(errors="ignore").strip() or "it did not happen"

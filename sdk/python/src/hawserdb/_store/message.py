@@ -1,0 +1,145 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Messages between agents."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import os
+import secrets
+import threading
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import HawserError, Invalid, NotFound
+from .._base.version import header_of, moment
+from .._codec import state as _state
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+
+
+ANSWER_TO = "hawser.answer-to"  # the label of a question: the agent that waits for the answer
+ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
+# Errors after which the session's next sequence number may be used up, or the session may have expired.
+IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
+# Part of the error for a sequence number that is too high. Nodes report it with no code of its own.
+GAP = "would leave a gap after message"
+
+
+@dataclass(frozen=True)
+class Message:
+    """A message that waits in an agent's inbox until a save consumes it."""
+
+    number: int
+    """The message's position in the inbox."""
+    payload: bytes
+    sender: tuple[str, int] | None
+    """The sending agent and the version that was saved with the message, or None if no agent sent it."""
+    labels: Mapping[str, str]
+    sent_at: datetime.datetime
+    id: str
+    """The message's identifier, which is the same in every API."""
+
+    @classmethod
+    def of(cls, found: Mapping[str, Any]) -> Message:
+        """Parse a message from a node's response."""
+        sender = found.get("from")
+        return cls(
+            number=found["number"],
+            payload=payload_of(found, "payload"),
+            sender=(sender["agent"], sender["version"]) if sender else None,
+            labels=found["labels"],
+            sent_at=moment(found["sent_at"]),
+            id=found.get("id", ""),
+        )
+
+    def json(self, as_: Any = None) -> Any:
+        """Decode the payload as JSON.
+
+        Args:
+            as_: A dataclass or a pydantic model to convert the payload to.
+
+        Returns:
+            A dict, a list or another JSON value, or an instance of ``as_``.
+        """
+        return _state.decode(self.payload, _state.JSON, as_)
+
+
+@dataclass(frozen=True)
+class Messages:
+    """The messages that a save consumes from its agent's inbox and sends to other agents."""
+
+    consume: Sequence[int] = ()
+    send: Sequence[tuple[str, bytes, Mapping[str, str]]] = ()
+    """The recipient, payload and labels of each message."""
+    create: frozenset[str] = frozenset()
+    """The recipients to create if they do not exist."""
+
+    def __bool__(self) -> bool:
+        return bool(self.consume or self.send)
+
+
+NO_MESSAGES = Messages()
+
+
+def payload_of(found: Mapping[str, Any], key: str) -> bytes:
+    """Return the bytes of a response field, which a node sends as text or as base64."""
+    if key in found:
+        return str(found[key]).encode()
+    return base64.b64decode(found.get(key + "_base64", ""))
+
+
+def part_of(payload: bytes) -> dict[str, str]:
+    """Return the JSON field for a payload: text if it is valid UTF-8, otherwise base64."""
+    try:
+        return {"payload": payload.decode()}
+    except UnicodeDecodeError:
+        return {"payload_base64": base64.b64encode(payload).decode()}
+
+
+class Sender:
+    """Sends messages in order and exactly once, even if requests are retried."""
+
+    def __init__(self, db: Hawser) -> None:
+        self._db = db
+        self._reset()
+
+    def _reset(self) -> None:
+        self._pid, self._lock = os.getpid(), threading.Lock()
+        self._session, self._sequence = secrets.token_hex(16), 0
+
+    def send(self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False) -> int:
+        """Send a message, and return its number in the inbox."""
+        data, _ = _state.encode(payload)
+        headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
+        if self._pid != os.getpid():  # a forked process needs its own session
+            self._reset()
+        with self._lock:
+            is_old = self._sequence > 0
+            try:
+                return self._next(agent, data, headers, create)
+            except HawserError as error:
+                # A session expires after a day without use. A restore from a backup sets its sequence number back.
+                if not is_old or (error.code != "request_expired" and GAP not in error.detail):
+                    raise
+            return self._next(agent, data, headers, create)
+
+    def _next(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
+        """Send a message with the session's next sequence number. A rejected message does not use up a number."""
+        query = {"session": self._session, "sequence": self._sequence + 1, **({"create": "true"} if create else {})}
+        try:
+            answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)
+        except BaseException as error:
+            if not isinstance(error, HawserError) or error.code in IN_DOUBT or GAP in error.detail:
+                self._session, self._sequence = secrets.token_hex(16), 0
+            if isinstance(error, NotFound):
+                error.agent = agent
+            elif isinstance(error, Invalid) and 'no parameter "create"' in error.detail:
+                error.advice = "The option create needs feature level 4, so upgrade all nodes to 0.3.0 or later"
+            raise
+        self._sequence += 1
+        return int(answer.json()["number"])

@@ -1,0 +1,199 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Saves and loads several agents at once, with the messages that the saves consume and send."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import json
+import secrets
+from collections.abc import Iterator, Mapping, MutableMapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import Corrupt, NotFound, VersionGone, from_problem
+from .._base.version import Version
+from .._codec import delta as _delta
+from .message import NO_MESSAGES, Messages, part_of
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+    from .agent import Agent
+
+MAX_LOADED = 1000  # states per response
+HASHERS = 4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
+LARGE = 256 << 10
+
+
+@dataclass(frozen=True)
+class Saving:
+    """One agent's part of a multi-agent save."""
+
+    agent: Agent
+    data: bytes
+    content_type: str
+    labels: Mapping[str, str] = field(default_factory=dict)
+    schema: str = ""
+    messages: Messages = NO_MESSAGES
+
+    def head(self) -> dict[str, Any]:
+        """Return the JSON header that precedes the state in the request."""
+        head: dict[str, Any] = {
+            "agent": self.agent.name,
+            "size": len(self.data),
+            "content_type": self.content_type,
+            "labels": self.labels,
+            **self.agent._condition_part(),
+        }
+        if self.schema:
+            head["schema"] = self.schema
+        if self.messages:
+            name_of = self.agent._db._name_of
+            head["consume"] = self.messages.consume
+            head["send"] = [
+                {
+                    "agent": name_of(to),
+                    "labels": labels,
+                    **part_of(data),
+                    **({"create": True} if to in self.messages.create else {}),
+                }
+                for to, data, labels in self.messages.send
+            ]
+        return head
+
+
+def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
+    """Save several agents atomically."""
+    body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
+    headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
+    if len(savings) == 1:
+        headers |= savings[0].agent._claim_headers
+    results = db.call("POST", "save-all", headers=headers, body=body, write=True).json()["versions"]
+    versions = [Version.of(result) for result in results]
+    for saving, version, result in zip(savings, versions, results, strict=True):
+        saving.agent._at(version.number, result["seen"], saving.data)
+    return versions
+
+
+def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
+    """Yield the agent, version and state of each requested version, in order. Missing versions are omitted.
+
+    Request the versions of one agent consecutively, oldest first: the node then computes and sends only deltas.
+    ``wait`` is the time that a node may take for a large state.
+    """
+    for i in range(0, len(wanted), MAX_LOADED):
+        yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
+
+
+def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
+    body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
+    response = db.call("POST", "states", body=body, wait=wait).body
+    for done, (head, state, digest) in enumerate(_hashed(_parts(response, len(wanted)))):
+        if "problem" in head:
+            error = from_problem(head["problem"])
+            if isinstance(error, (NotFound, VersionGone)):
+                continue
+            if error.retry == "never" or not done:
+                raise error
+            yield from _load_some(db, wanted[done:], wait)  # a new request backs off and tries other nodes if it is refused
+            return
+        if digest == head["sha256"]:
+            yield head["agent"], head["version"], state
+        elif "delta" in head:  # the node does not verify deltas; for a whole state it looks for an intact copy
+            yield from _load_some(db, [(head["agent"], head["version"])], wait)
+        else:
+            raise Corrupt(f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum")
+
+
+def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
+    """Yield the ``count`` headers in a response with their states. A header with a problem has an empty state.
+
+    A proxy can end an interrupted response normally, so the first missing part is yielded as a problem.
+    """
+    at, state = 0, b""
+    for _ in range(count):
+        begin = body.find(b"\n", at) + 1
+        head: Any = json.loads(body[at:begin]) if begin else {"size": 0}
+        if "problem" in head:
+            at = begin
+            yield head, b""
+            continue
+        at = begin + (head.get("delta") or head["size"])
+        if not begin or at > len(body):
+            yield {"problem": {"code": "unavailable", "retry": "backoff", "detail": "the response ended before all states"}}, b""
+            return
+        state = _delta.apply(state, body[begin:at]) if "delta" in head else body[begin:at]
+        yield head, state
+
+
+def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, str]]:
+    """Yield each header and state in order, with the state's SHA-256."""
+    while batch := list(itertools.islice(parts, HASHERS)):
+        states = [state for _, state in batch]
+        if sum(len(state) >= LARGE for state in states) > 1:
+            with ThreadPoolExecutor(HASHERS) as pool:
+                digests = list(pool.map(hashlib.sha256, states))
+        else:
+            digests = list(map(hashlib.sha256, states))
+        yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(batch, digests, strict=True))
+
+
+class Transaction(MutableMapping[str, Any]):
+    """The states of agents by name, which are saved atomically at the end of a :meth:`Hawser.transaction` block.
+
+    Each agent is loaded on first access. The state of an agent that does not exist is None.
+    """
+
+    def __init__(self, db: Hawser) -> None:
+        self._db = db
+        self._agents: dict[str, Agent] = {}
+        self._states: dict[str, Any] = {}
+
+    def __getitem__(self, name: str) -> Any:
+        if name not in self._agents:
+            agent = self._db.agent(name)
+            self._states[name] = agent.load(default=None)
+            self._agents[name] = agent
+        return self._states[name]
+
+    def __setitem__(self, name: str, state: Any) -> None:
+        _ = self[name]  # load first, because the save is conditional on the current version
+        self._states[name] = state
+
+    def load(self, name: str) -> Any:
+        """Load the state of an agent. This is the same as ``t[name]``.
+
+        Args:
+            name: The name of the agent.
+
+        Returns:
+            The state, or None if the agent does not exist. Changes to the state are saved at the end of the block.
+        """
+        return self[name]
+
+    def save(self, name: str, state: Any) -> None:
+        """Save a state at the end of the block. This is the same as ``t[name] = state``.
+
+        Args:
+            name: The name of the agent.
+            state: The new state.
+        """
+        self[name] = state
+
+    def __delitem__(self, name: str) -> None:
+        raise TypeError("a transaction cannot delete agents; use agent.delete()")
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._agents)
+
+    def __len__(self) -> int:
+        return len(self._agents)
+
+    def _commit(self) -> None:
+        """Save all accessed states atomically, unless another writer has changed one of the agents since it was loaded."""
+        states = {agent: self._states[name] for name, agent in self._agents.items() if self._states[name] is not None}
+        if states:
+            self._db.save_all(states)

@@ -1,0 +1,254 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Appends chunks to an agent's output stream: in batches, in order, and exactly once."""
+
+from __future__ import annotations
+
+import collections
+import hashlib
+import itertools
+import json
+import logging
+import math
+import re
+import secrets
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .._base.errors import Fenced, HawserError, Invalid, TooLarge
+from .._codec import state as _state
+from .._leases.lease import now
+from .._tasks.scheduler import blocking, spawn_background
+from .._tasks.waits import Notifier, Wait, block
+
+if TYPE_CHECKING:
+    from .agent import Agent
+
+MAX_VALUE = 64 << 10  # bytes of one value as JSON
+MAX_STEP = 512  # bytes of a step's name
+MAX_BATCH, MAX_ENTRIES = 256 << 10, 1000  # bytes and entries of one request
+MAX_VALUES = 10_000  # values of one request
+MAX_UNSENT = 1 << 20  # bytes above which a caller waits
+OVERHEAD = 64  # bytes that a batch reserves for the attempt of each entry
+RETRY_DELAY = 0.1  # seconds between two requests that have each used up the client's timeout
+VALUES, RESET, COMMIT = "values", "reset", "commit"
+_SURROGATE = re.compile("[\ud800-\udfff]")
+
+log = logging.getLogger("hawserdb")
+
+
+def encode_chunk(value: Any) -> bytes:
+    """Return the JSON of a streamed value, or raise Invalid or TooLarge."""
+    data, content_type = _state.encode(value, "the streamed value")
+    if content_type != _state.JSON:
+        raise Invalid("cannot stream bytes: decode them, or encode them as a base64 string")
+    if len(data) > MAX_VALUE:
+        raise TooLarge(f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; stream it in parts")
+    return data
+
+
+def well_formed(text: str) -> str:
+    """Return a text in which each surrogate pair is one character, and each lone surrogate is U+FFFD."""
+    if text.isascii() or not _SURROGATE.search(text):
+        return text
+    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
+
+
+class Halves:
+    """Joins the surrogate pairs that are split across the strings of one step."""
+
+    def __init__(self) -> None:
+        self._held = ""  # the high surrogate at the end of the previous string
+
+    def feed(self, value: Any) -> Any:
+        """Return the value to stream. A high surrogate at the end of a string moves to the start of the next string."""
+        if not isinstance(value, str):
+            return value
+        text, self._held = self._held + value if self._held else value, ""
+        if not text.isascii() and "\ud800" <= text[-1] <= "\udbff":
+            text, self._held = text[:-1], text[-1]
+        return well_formed(text)
+
+    def end(self) -> str:
+        """Return the text that remains at the end of the step: U+FFFD for a surrogate without its partner, or nothing."""
+        held, self._held = self._held, ""
+        return well_formed(held)
+
+
+def _step_name(key: str) -> str:
+    """Return the name of a step in the stream. A long key ends with its hash."""
+    name = key.encode(errors="backslashreplace")
+    if len(name) <= MAX_STEP:
+        return name.decode()
+    return f"{name[: MAX_STEP - 33].decode(errors='ignore')}-{hashlib.sha256(name).hexdigest()[:32]}"
+
+
+class Output:
+    """The chunks of one attempt of a step. An empty ``step`` means the agent's current turn."""
+
+    def __init__(self, writer: StreamWriter, step: str = "") -> None:
+        self.writer, self.step, self.attempt = writer, _step_name(step), secrets.token_hex(8)
+        self.error: Exception | None = None
+        """The reason why some chunks were not stored."""
+        self.is_closed = False
+        """Whether the attempt is over. Later values are dropped, because they would reset the next attempt."""
+        self.has_chunks = False
+
+    def add(self, data: bytes) -> None:
+        """Queue an encoded value without waiting. The value is dropped if an earlier value has failed."""
+        self.writer._queue(self, VALUES, data)
+
+    def check(self) -> None:
+        """Raise the error of an earlier value, if there is one."""
+        if self.error:
+            raise self.error
+
+    def reset(self) -> None:
+        """End the attempt, and make readers discard the step's chunks."""
+        self.writer._queue(self, RESET, b"")
+
+    def commit(self) -> None:
+        """End the attempt, and notify readers that the step is complete."""
+        self.writer._queue(self, COMMIT, b"")
+
+
+class _Item(NamedTuple):
+    output: Output
+    kind: str
+    data: bytes
+
+
+class StreamWriter:
+    """Sends the chunks of one agent from a task of the scheduler, with one request in flight.
+
+    ``agent`` returns the handle whose fence the next request uses, and may block. A request is retried until that handle
+    loses its claim, or for ``linger`` seconds.
+    """
+
+    def __init__(self, agent: Callable[[], Agent], linger: float = math.inf) -> None:
+        self._agent, self._linger = agent, linger
+        self._id, self._sequence = secrets.token_hex(16), 0
+        self._changed = Notifier()
+        self._lock = threading.Lock()  # guards the fields below
+        self._items: collections.deque[_Item] = collections.deque()
+        self._unsent = 0  # bytes
+        self._queued = self._done = 0  # the numbers of items that were queued, and that were sent or have failed
+        self._urgent = 0  # the items up to this number are sent without a pause
+        self._is_sending = False
+        self._next_request = 0.0  # when the node's pause ends
+
+    def _queue(self, output: Output, kind: str, data: bytes) -> None:
+        with self._lock:
+            if kind != VALUES:
+                output.is_closed = True
+            elif output.is_closed or output.error:
+                return
+            self._items.append(_Item(output, kind, data))
+            self._unsent += len(data)
+            self._queued += 1
+            if is_urgent := kind != VALUES or not output.has_chunks or self._unsent > MAX_BATCH:
+                self._urgent = self._queued
+            output.has_chunks |= kind == VALUES
+            was_sending, self._is_sending = self._is_sending, True
+        if not was_sending:
+            spawn_background(self._send_all(), "hawserdb stream", is_scheduled=True)
+        elif is_urgent:
+            self._changed.notify()
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the caller must wait before it adds more values."""
+        return self._unsent > MAX_UNSENT
+
+    async def await_capacity(self) -> None:
+        """Wait until the caller may add more values."""
+        await self._changed.wait_for(lambda: not self.is_full)
+
+    def throttle(self) -> None:
+        """Block the thread until the caller may add more values."""
+        if self.is_full:
+            with blocking():
+                block(self.await_capacity())
+
+    async def flush(self) -> None:
+        """Wait until all queued items are stored or have failed. :meth:`Output.check` raises the failures."""
+        with self._lock:
+            self._urgent = target = self._queued
+        if self._done < target:
+            self._changed.notify()
+            await self._changed.wait_for(lambda: self._done >= target)
+
+    async def _send_all(self) -> None:
+        while True:
+            await self._changed.wait_for(lambda: self._urgent > self._done, self._next_request - now())
+            batch = self._take()
+            try:
+                await self._send([item for item in batch if not (item.kind == VALUES and item.output.error)])
+            except Exception as error:
+                for item in batch:
+                    if item.kind == VALUES:
+                        item.output.error = item.output.error or error
+                log.debug("cannot append to an output stream: %s", error)
+            with self._lock:
+                self._done += len(batch)
+                self._unsent -= sum(len(item.data) for item in batch)
+                has_more = self._is_sending = bool(self._items)
+            self._changed.notify()
+            if not has_more:
+                return
+
+    def _take(self) -> list[_Item]:
+        """Remove and return the oldest items that fit into one request."""
+        batch: list[_Item] = []
+        size = entries = 0
+        with self._lock:
+            while self._items and len(batch) < MAX_VALUES:
+                item = self._items[0]
+                size += len(item.data)
+                if not batch or item.kind != VALUES or batch[-1][:2] != item[:2]:
+                    size, entries = size + len(item.output.step.encode()) + OVERHEAD, entries + 1
+                if size > MAX_BATCH or entries > MAX_ENTRIES:
+                    break
+                batch.append(self._items.popleft())
+        return batch
+
+    async def _send(self, batch: list[_Item]) -> None:
+        if not batch:
+            return
+        self._sequence += 1
+        fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (self._id.encode(), self._sequence, b",".join(_entries(batch)))
+        end, has_warned = now() + self._linger, False
+        while True:
+            agent, sent_at = self._agent(), now()
+            ttl = agent._db._stream_ttl_ms
+            body = b'{%b,"ttl_ms":%d}' % (fields, ttl) if ttl else b"{%b}" % fields
+            headers = {"Content-Type": _state.JSON, **agent._fence()}
+            try:
+                answer = await agent._db._request("POST", "streams/" + agent.name, headers=headers, body=body)
+            except HawserError as error:
+                if (isinstance(error, Fenced) or error.code == "wrong_generation") and (hold := getattr(agent, "hold", None)):
+                    hold._lose(error.detail)  # the next attempt raises OwnershipLost, unless the agent is claimed again
+                elif error.retry == "never" or error.code == "unimplemented" or now() >= end:
+                    raise
+                elif not has_warned:
+                    has_warned = True
+                    log.warning("agent %r cannot append to its output stream, and will retry: %s", agent.name, error)
+                await Wait(RETRY_DELAY)
+            else:
+                self._next_request = sent_at + answer.json().get("pause_ms", 0) / 1000
+                return
+
+
+def _entries(batch: list[_Item]) -> list[bytes]:
+    """Return the entries of a request. Consecutive values of one attempt share an entry."""
+    entries = []
+    for (output, kind), items in itertools.groupby(batch, lambda item: item[:2]):
+        step = b'"step":%b,' % json.dumps(output.step).encode() if output.step else b""
+        if kind == VALUES:
+            values = b",".join(item.data for item in items)
+            entries.append(b'{%b"attempt":"%b","values":[%b]}' % (step, output.attempt.encode(), values))
+        else:
+            entries.append(b'{%b"%b":true}' % (step, kind.encode()))
+    return entries

@@ -1,0 +1,180 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads the output stream of an agent."""
+
+from __future__ import annotations
+
+import collections
+import datetime
+import http.client
+import json
+import time
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import HawserError, Invalid, from_problem
+from .._base.version import moment
+from .._base.wake import finite_seconds
+from .._tasks.waits import Wait, block
+from .._transport.http import Interrupt
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+    from .._transport.stream import Stream
+    from .agent import Agent
+
+READ_TIMEOUT = 45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
+RECONNECT_DELAY = 0.1  # seconds
+URL_TTL = 3600.0  # seconds
+MAX_URL_DAYS, MAX_STREAM_DAYS = 7, 30
+NOW = "now"
+
+
+@dataclass(frozen=True)
+class StreamEvent:
+    """An event of an agent's output stream, as a :class:`StreamReader` yields it."""
+
+    type: str
+    """``"chunk"`` has a value. ``"reset"`` discards the earlier chunks of its step, and ``"commit"`` completes a step.
+
+    ``"expired"`` means that older events have expired, and ``"end"`` is the last event.
+    """
+    id: str
+    """Pass this id to ``follow_stream(after=...)`` to resume after the event."""
+    step: str = ""
+    """The step of a chunk, a reset or a commit."""
+    value: Any = None
+    """The streamed value of a chunk."""
+    version: int = 0
+    """The version that has committed a turn, or 0."""
+    reason: str = ""
+    """Why the stream has ended: ``"finished"``, ``"cancelled"``, ``"failed"``, ``"deleted"`` or ``"closed"``."""
+
+
+@dataclass(frozen=True)
+class StreamURL:
+    """A signed URL that reads one stream without a token. Its ``repr`` omits the signature."""
+
+    url: str = field(repr=False)
+    """The URL at the node that has signed it."""
+    path: str = field(repr=False)
+    """The path and the query, which are valid at every node and behind a proxy."""
+    expires: datetime.datetime
+
+
+def ttl_millis(ttl: float | datetime.timedelta, what: str, max_days: int) -> int:
+    """Return a lifetime in milliseconds, or raise Invalid if it is out of range."""
+    seconds = finite_seconds(ttl.total_seconds() if isinstance(ttl, datetime.timedelta) else ttl, f"seconds for {what}")
+    if not 1 <= seconds <= max_days * 86400:
+        raise Invalid(f"{what} must be between 1 second and {max_days} days, not {ttl!r}")
+    return int(1000 * seconds)
+
+
+def sign(agent: Agent, ttl: float | datetime.timedelta) -> StreamURL:
+    """Request a signed URL for an agent's stream."""
+    body = json.dumps({"ttl_ms": ttl_millis(ttl, "the ttl of a signed URL", MAX_URL_DAYS)})
+    signed = agent._db.call("POST", "stream-urls/" + agent.name, body=body).json()
+    return StreamURL(signed["url"], signed["path"], moment(signed["expires"]))
+
+
+class StreamReader:
+    """An iterator that yields a stream's events up to its end. If a node fails, it continues at another node.
+
+    A ``with`` block connects at its start, and closes the reader at its end.
+    """
+
+    def __init__(self, agent: Agent, after: str | None) -> None:
+        self._agent, self._after = agent, after or ""
+        self._events: collections.deque[StreamEvent] = collections.deque()
+        self._stream: Stream | None = None
+        self._closed = False
+        self._interrupt = Interrupt(time.monotonic)
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __enter__(self) -> Self:
+        block(self._connect())
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stop reading. Any thread may call this."""
+        self._closed = True
+        self._interrupt.abort()
+        self._disconnect()
+
+    def _disconnect(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream:
+            stream.close()
+
+    def __next__(self) -> StreamEvent:
+        block(self._fill())
+        if not self._events:
+            raise StopIteration
+        return self._events.popleft()
+
+    async def _fill(self) -> None:
+        """Wait until there are events, the stream has ended, or the reader is closed."""
+        while not (self._events or self._closed):
+            await (self._read() if self._stream else self._connect())
+
+    async def _connect(self) -> None:
+        """Connect with retries. For "now", also read the position from which the reader can resume."""
+        self._agent._db._transport.on_close(self.close)
+        while not (self._closed or self._stream):
+            query = {"after": self._after} if self._after else {}
+            try:
+                answer = await self._agent._db._request(
+                    "GET", "streams/" + self._agent.name, query=query, stream=READ_TIMEOUT, interrupt=self._interrupt
+                )
+            except HawserError:
+                if self._closed:
+                    return
+                raise
+            self._stream = answer.stream
+            if self._closed or not answer.stream:  # the status 204 means that the position is the end
+                self.close()
+            while self._stream and self._after == NOW:
+                await self._read()
+
+    async def _read(self) -> None:
+        """Read all events that have arrived, or wait for one. Disconnect after a failure."""
+        try:
+            while stream := self._stream:
+                await self._read_event(stream)
+                if not stream.has_buffered(b"\n\n"):
+                    return
+        except HawserError as error:
+            self._disconnect()
+            if error.retry == "never" and not self._events:  # otherwise the next connection reports the error again
+                raise
+        except (OSError, http.client.HTTPException, ValueError):
+            self._disconnect()
+        except BaseException:  # a part of an event is lost, so the reader must resume from its position
+            self._disconnect()
+            raise
+        if not self._closed:
+            await Wait(RECONNECT_DELAY)
+
+    async def _read_event(self, stream: Stream) -> None:
+        fields: dict[str, str] = {}
+        while (line := await stream.readline()) != b"\n":
+            if not line.endswith(b"\n"):
+                raise ConnectionError("the node closed the stream")
+            name, _, value = line[:-1].decode().partition(": ")
+            fields[name] = value
+        data = json.loads(fields.get("data", "null"))
+        if fields.get("event") == "error":
+            raise from_problem(data)
+        self._after = fields.get("id", self._after)
+        if data:
+            known = {name: data[name] for name in ("step", "value", "version", "reason") if name in data}
+            self._events.append(StreamEvent(data["type"], self._after, **known))
+            if data["type"] == "end":
+                self.close()

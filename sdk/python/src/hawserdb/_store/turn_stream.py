@@ -1,0 +1,142 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Assigns the values that a turn streams to that turn or to one of its effects."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import threading
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from .._tasks.waits import resolve
+from .stream_writer import Halves, Output, StreamWriter, encode_chunk
+
+if TYPE_CHECKING:
+    from .agent import Owned
+
+STREAMED = "hawser.streamed"  # the label with which a save commits the turn of an attempt
+
+_creating = threading.Lock()  # several threads of a step may stream its first value
+_effect: contextvars.ContextVar[EffectStream | None] = contextvars.ContextVar("hawserdb effect", default=None)
+
+
+class EffectStream:
+    """The chunks of one call of an effect. They form a separate step, because a repeated turn does not repeat the effect."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        self.output: Output | None = None
+        self.halves = Halves()
+        self.has_returned = False
+
+    async def call(self, function: Callable[[str], Any], key: str) -> Any:
+        """Call the effect's function, and store its chunks before the caller records its outcome."""
+        token = _effect.set(self)
+        try:
+            result = await resolve(function(key))
+        except BaseException:
+            if self.output:
+                self.output.reset()
+            raise
+        finally:
+            self.has_returned = True
+            _effect.reset(token)
+        if self.output:
+            if rest := self.halves.end():
+                self.output.add(encode_chunk(rest))
+            await self.output.writer.flush()  # an error fails the turn, but not the effect
+        return result
+
+    def commit(self) -> None:
+        """Notify readers that the effect is recorded."""
+        if self.output:
+            self.output.commit()
+
+
+class TurnStream:
+    """The chunks of one turn."""
+
+    def __init__(self, own: Owned) -> None:
+        self._own = own
+        self._output: Output | None = None  # the chunks since the last save
+        self._effects: list[Output] = []
+        self._halves = Halves()
+        self._outer_effect = _effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
+        self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
+        self._is_closed = False
+
+    @property
+    def has_chunks(self) -> bool:
+        """Whether the turn has streamed since its last save."""
+        return bool(self._output or self._effects)
+
+    def add(self, value: Any) -> StreamWriter:
+        """Queue a value without waiting, and return the writer that sends it."""
+        own, effect = self._own, _effect.get()
+        if effect and (effect is self._outer_effect or effect.has_returned):
+            effect = None
+        data = encode_chunk((effect.halves if effect else self._halves).feed(value))
+        with _creating:
+            writer = own._writer = own._writer or StreamWriter(lambda: own)
+            if self._is_closed:
+                return writer
+            if effect and not effect.has_returned:
+                if not effect.output:
+                    effect.output = Output(writer, effect.name)
+                    self._effects.append(effect.output)
+                effect.output.add(data)  # raises no error, which would leave the effect's outcome unknown
+            elif self._deferred is not None:
+                self._deferred.append(data)
+            else:
+                own.check()
+                self._output = self._output or Output(writer)
+                self._output.check()
+                self._output.add(data)
+        return writer
+
+    async def flush(self) -> None:
+        """Wait until the chunks are stored, or raise the reason why they were not."""
+        if writer := self._own._writer:
+            await writer.flush()
+        for output in (self._output, *self._effects):
+            if output:
+                output.check()
+
+    @contextlib.contextmanager
+    def saving(self) -> Iterator[None]:
+        """Defer the values that other threads and tasks stream during a save, because the next save must commit them."""
+        with _creating:
+            self._deferred = self._deferred or []
+        try:
+            yield
+        finally:
+            with _creating:
+                deferred, self._deferred = self._deferred, None
+                if deferred and (writer := self._own._writer):
+                    self._output = self._output or Output(writer)
+                    for data in deferred:
+                        self._output.add(data)
+
+    def labels(self) -> dict[str, str]:
+        """Return the labels with which a save commits the turn."""
+        return {STREAMED: self._output.attempt} if self._output else {}
+
+    def saved(self) -> None:
+        """Begin a new attempt, because a save has committed the earlier chunks."""
+        self._output, self._effects = None, []
+
+    def close(self) -> None:
+        """End the turn's text, and drop later values, which come from work that the step has left running."""
+        with _creating:
+            if not self._is_closed and (rest := self._halves.end()) and (writer := self._own._writer):
+                self._output = self._output or Output(writer)
+                self._output.add(encode_chunk(rest))
+            self._is_closed = True
+
+    def reset(self) -> None:
+        """Make readers discard the chunks since the last save."""
+        if self._output:
+            self._output.reset()

@@ -1,0 +1,176 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Streams the events of agents and locks."""
+
+from __future__ import annotations
+
+import collections
+import datetime
+import http.client
+import json
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from .._base.errors import HawserError, from_problem
+from .._base.version import moment
+from .._tasks.waits import Wait, block
+from .._transport.http import Interrupt
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+    from .._client.client import Hawser
+    from .._transport.stream import Stream
+
+READ_TIMEOUT = 15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
+RECONNECT_DELAY = 0.05  # seconds before a reconnect
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change to an agent or a lock, as a :class:`Watch` reports it."""
+
+    kind: str
+    """Such as ``"VERSION_SAVED"`` or ``"CLAIM_GRANTED"``."""
+    name: str
+    """The agent or the lock."""
+    number: int
+    """The number of the version or message, or 0 for none."""
+    time: datetime.datetime
+    instance: str
+    """The process that caused the event."""
+    reason: str
+    details: Mapping[str, Any]
+    """All fields of the event in the HTTP API."""
+    cursor: str
+    """Pass this cursor to ``watch(after=...)`` to resume after the event."""
+
+
+class Watch:
+    """An iterator that yields events until it or its client is closed. If a node fails, it continues at another node."""
+
+    def __init__(self, db: Hawser, prefix: str, kinds: list[str], after: str | None) -> None:
+        self._db, self._after = db, after or ""
+        self._query = {"prefix": prefix, **({"kinds": ",".join(kinds)} if kinds else {})}
+        self._events: collections.deque[Event] = collections.deque()
+        self._stream: Stream | None = None
+        self._closed = False
+        self._interrupt = Interrupt(time.monotonic)
+        db._transport.on_close(self.close)
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """End the watch. Any thread may call this."""
+        self._closed = True
+        self._interrupt.abort()
+        self._disconnect()
+
+    def _disconnect(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream:
+            stream.close()
+
+    def __next__(self) -> Event:
+        event = block(self._next())
+        if event is None:
+            raise StopIteration
+        return event
+
+    async def _next(self) -> Event | None:
+        """Wait for the next event. Return None if the watch is closed."""
+        while not self._events:
+            if self._closed:
+                return None
+            if not await self._try_to_read():
+                await self._connect()
+        return self._events.popleft()
+
+    async def _connect(self) -> None:
+        """Connect with retries, and read the cursor from which the watch can resume without missing events."""
+        while not self._closed:
+            headers = {"Last-Event-ID": self._after} if self._after else {}
+            try:
+                answer = await self._db._request(
+                    "GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT, interrupt=self._interrupt
+                )
+            except HawserError:
+                if self._closed:
+                    return
+                raise
+            if answer.stream is None:
+                raise HawserError("the node closed the watch immediately")
+            self._stream = answer.stream
+            if self._closed:  # another thread closed the watch during the call
+                self._disconnect()
+            elif await self._try_to_read():
+                return
+            else:
+                await Wait(RECONNECT_DELAY)
+
+    async def _try_to_read(self) -> bool:
+        """Read events, and report whether the connection still works."""
+        try:
+            await self._read()
+        except HawserError as error:
+            if error.retry == "never":
+                self._disconnect()
+                raise
+        except (OSError, http.client.HTTPException, ValueError):
+            pass
+        except BaseException:  # the events that were read are lost, so the watch must resume from its cursor
+            self._disconnect()
+            raise
+        else:
+            return True
+        self._disconnect()
+        return False
+
+    async def _read(self) -> None:
+        """Read events up to the next one with an id. They form one group, which shares that cursor."""
+        events: list[dict[str, Any]] = []
+        fields: dict[str, str] = {}
+        while True:
+            line = (await stream.readline()).decode() if (stream := self._stream) else ""
+            if not line:
+                raise ConnectionError("the node closed the watch")
+            name, _, value = line.rstrip("\n").partition(": ")
+            if name:
+                fields[name] = value
+                continue
+            data = json.loads(fields.get("data", "null"))
+            if fields.get("event") == "error":
+                raise from_problem(data)
+            if data:
+                events.append(data)
+            if "id" in fields:
+                break
+            fields = {}
+        for i, event in enumerate(events, 1):
+            if i == len(events):
+                self._after = fields["id"]
+            self._events.append(_event_of(event, self._after))
+        self._after = fields["id"]
+
+
+def _event_of(data: Mapping[str, Any], cursor: str) -> Event:
+    return Event(
+        kind=data["kind"],
+        name=data["name"],
+        number=data.get("number", 0),
+        time=moment(data["time"]),
+        instance=data.get("instance", ""),
+        reason=data.get("reason", ""),
+        details=data,
+        cursor=cursor,
+    )

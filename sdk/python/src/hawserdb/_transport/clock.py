@@ -1,0 +1,119 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The local monotonic clock, and a client's estimate of the cluster's time."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import math
+import os
+import sys
+import threading
+import time
+import weakref
+from typing import TYPE_CHECKING
+
+from .._base.errors import HawserError
+
+if TYPE_CHECKING:
+    from .http import Transport
+
+TEST_CLOCK = "Test-Clock"  # the response header of a node with a test clock: its time in ms since 1970
+RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
+READ_TIMEOUT = 5.0  # seconds for one read of a test clock
+POLL = 0.2  # seconds between two reads of a test clock during a wait
+MAX_SKEW = 60.0  # seconds by which the clocks may differ without a warning
+
+log = logging.getLogger("hawserdb")
+
+if sys.platform == "linux":
+    CLOCK = time.CLOCK_BOOTTIME
+elif sys.platform != "win32":
+    CLOCK = time.CLOCK_MONOTONIC
+
+_lock = threading.RLock()  # serializes the corrections of all estimates
+
+
+def _reset_lock() -> None:
+    global _lock
+    _lock = threading.RLock()
+
+
+if hasattr(os, "register_at_fork"):  # a thread of the parent may have held the lock
+    os.register_at_fork(after_in_child=_reset_lock)
+
+
+def now() -> float:
+    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
+    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
+
+
+class ClusterClock:
+    """Returns the cluster's time in seconds since 1970, without a request. Any thread may use it.
+
+    The responses to claims report the time, and the monotonic clock extrapolates it. Before the first report, the
+    host's clock is used. A test clock can jump at any moment, so its node reports the time in every response, and
+    :meth:`read` and :meth:`poll` make requests. With any other node they make none.
+    """
+
+    def __init__(self, transport: Transport) -> None:
+        self.is_test = False
+        """Whether the node that responded last has a test clock."""
+        self._transport = weakref.ref(transport)  # the transport owns the clock
+        self._estimate: tuple[float, float] | None = None  # the cluster's time minus now(), and when a report last raised it
+        self._poll_at = -math.inf
+        self._is_skewed = False
+
+    def __call__(self) -> float:
+        """Return the estimate."""
+        estimate = self._estimate
+        return estimate[0] + now() if estimate else time.time()
+
+    def observe(self, time_ms: float | None, since: float) -> None:
+        """Correct the estimate with a time that a node has read after the local time ``since``. Ignore None and 0.
+
+        An estimate that agrees with the report stays, so a correct host's clock is not disturbed by a slow response.
+        """
+        if not time_ms:
+            return
+        with _lock:
+            local = now()
+            offset, raised_at = self._estimate or (time.time() - local, -math.inf)
+            if offset < time_ms / 1000 - local:
+                offset, raised_at = time_ms / 1000 - local, local
+            elif raised_at <= since:  # otherwise this report may be from before a jump that another report has shown
+                offset = min(offset, time_ms / 1000 + RESOLUTION - since)
+            self._estimate = offset, raised_at
+            skew = offset + local - time.time()
+            was_skewed, self._is_skewed = self._is_skewed, abs(skew) > MAX_SKEW and not self.is_test
+        if self._is_skewed and not was_skewed:
+            log.warning(
+                "the cluster's time is %.0f s %s this host's clock; deadlines follow the cluster's time, so check both clocks",
+                abs(skew),
+                "ahead of" if skew > 0 else "behind",
+            )
+
+    def observe_header(self, value: str | None, since: float) -> None:
+        """Handle the header Test-Clock of a node's successful response. ``value`` is None if the header is missing."""
+        self.is_test = value is not None and value.isdecimal()
+        if value and self.is_test:
+            self.observe(int(value), since)
+
+    def read(self) -> float:
+        """Return the time, including every jump of a test clock so far. If the node is down, return the estimate."""
+        if self.is_test and (transport := self._transport()):
+            with contextlib.suppress(HawserError):
+                transport.call("GET", "cluster", timeout=READ_TIMEOUT)
+        return self()
+
+    def poll(self) -> None:
+        """Read a test clock in the background, unless that was done just now. A wait calls it regularly to notice a jump."""
+        if self.is_test and now() >= self._poll_at:
+            self._poll_at = now() + 2 * READ_TIMEOUT  # a time and not a flag, because the thread does not survive a fork
+            threading.Thread(target=self._poll, args=[now()], name="hawserdb clock", daemon=True).start()
+
+    def _poll(self, began: float) -> None:
+        self.read()
+        self._poll_at = began + POLL

@@ -1,0 +1,481 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The HTTP transport: retries and failover between nodes."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import math
+import os
+import random
+import re
+import socket
+import ssl
+import threading
+import time
+import weakref
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import quote, quote_plus, urlencode
+
+from .._base.errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
+from .._base.retry_after import delay_in
+from .._base.setting import variable
+from .._tasks.waits import Notifier, Wait, block, can_suspend
+from . import pin as _pin
+from .clock import TEST_CLOCK, ClusterClock, now
+from .credentials import Credentials
+from .endpoint import DEFAULT_URL as DEFAULT_URL
+from .endpoint import Endpoint, receive, shut_down
+from .folder import Folder, Node
+from .http1 import Response, request_head
+from .stream import Stream
+from .transfer import CHUNK_SIZE, Transfer
+
+FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
+BYTES_PER_SECOND = 10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
+MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
+OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
+_NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
+HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
+_PLAIN_QUERY = re.compile(r"[A-Za-z0-9_.~-]*")  # text that needs no escaping in a URL
+_PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
+
+
+@dataclass(frozen=True)
+class Answer:
+    """The response of a node."""
+
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+    stream: Stream | None = None
+
+    def json(self) -> Any:
+        """Return the body as JSON."""
+        return json.loads(self.body) if self.body else None
+
+
+class Interrupt:
+    """Lets another thread end a waiting call early."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock, self._lock = clock, threading.RLock()  # a signal handler may close a watch
+        self._socket: socket.socket | None = None
+        self._changed = Notifier()
+        self.fired = threading.Event()
+        self.sent_at = clock()
+        """When the last attempt of the call began."""
+
+    def fire(self) -> None:
+        """End or prevent the call. The call still returns a response that the node had already sent."""
+        if not self.fired.is_set():
+            self.fired.set()
+            self._changed.notify()
+            if self._shut_down(socket.SHUT_WR):  # the node cancels a request when its sender hangs up
+                timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
+                timer.daemon = True
+                timer.start()
+
+    def abort(self) -> None:
+        """End or prevent the call, without waiting for a response that the node may have sent."""
+        self.fired.set()
+        self._changed.notify()
+        self._shut_down(socket.SHUT_RDWR)
+
+    async def wait(self, seconds: float) -> bool:
+        """Wait until the interrupt has fired or some seconds have passed, and report whether it has fired."""
+        return await self._changed.wait_for(self.fired.is_set, seconds)
+
+    @contextlib.contextmanager
+    def attempt(self, connection: socket.socket) -> Iterator[None]:
+        """Make one attempt interruptible for the duration of a block."""
+        with self._lock:
+            if self.fired.is_set():
+                raise ConnectionAbortedError("the call was interrupted")
+            self._socket, self.sent_at = connection, self._clock()
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._socket = None
+
+    def _shut_down(self, how: int) -> bool:
+        with self._lock:
+            if self._socket:
+                shut_down(self._socket, how)
+            return bool(self._socket)
+
+
+class Transport:
+    """Sends requests to nodes, and retries retryable errors until the timeout."""
+
+    def __init__(
+        self, urls: str, *, timeout: float, credentials: Credentials, folder: Folder | None = None, cluster: str = ""
+    ) -> None:
+        """With a folder, ``urls`` is empty, and the folder's node provides the only endpoint and the token."""
+        self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
+        if not self._endpoints and not folder:
+            raise Invalid(f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser")
+        self._folder = folder
+        self._node_key = ""
+        self._pin = _pin.Pin(cluster)  # unused for a folder, whose token is valid for only one node
+        self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
+        self._timeout = timeout
+        self._credentials = credentials
+        self._preferred = 0  # index of the endpoint that answered last
+        self._has_response = False  # whether any endpoint has ever sent an HTTP response
+        self._closes = 0  # the number of calls of close
+        self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
+        self.clock = ClusterClock(self)
+        weakref.finalize(self, _retire, self._endpoints)
+
+    def close(self) -> None:
+        """End the watches and stream readers, close the idle connections, and stop keeping a folder's node running."""
+        self._closes += 1
+        for method, pid in self._readers.copy().items():
+            if pid == os.getpid() and (close := method()):  # a forked child shares the connection with its parent
+                close()
+        self._disconnect()
+
+    def on_close(self, close: Callable[[], None]) -> None:
+        """Make :meth:`close` call a method of a reader, without keeping that reader alive."""
+        readers = self._readers
+        readers[weakref.WeakMethod(close, lambda method: readers.pop(method, None))] = os.getpid()
+
+    def _disconnect(self) -> None:
+        for endpoint in self._endpoints:
+            endpoint.close()
+        if self._folder:
+            self._folder.close()
+
+    @classmethod
+    def from_settings(cls, settings: Mapping[str, Any]) -> Transport:
+        """Recreate the transport of another process. Each of its calls needs a ``timeout``."""
+        folder = Folder(**settings["folder"]) if "folder" in settings else None
+        return cls(
+            settings["urls"],
+            timeout=0,
+            credentials=Credentials(**settings["proof"]),
+            folder=folder,
+            cluster=settings.get("cluster", ""),
+        )
+
+    def settings(self) -> dict[str, Any]:
+        """Return the settings that another process needs to call the same nodes with the same credentials."""
+        if self._folder:
+            return {"urls": "", "proof": self._credentials.settings(), "folder": self._folder.settings()}
+        urls = ",".join(endpoint.url for endpoint in self._endpoints)
+        return {"urls": urls, "proof": self._credentials.settings(), "cluster": self._pin.value}
+
+    def call(self, method: str, path: str, **options: Any) -> Answer:
+        """Do what :meth:`request` does, and block the thread meanwhile."""
+        return block(self.request(method, path, **options))
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        query: Mapping[str, Any] | None = None,
+        headers: Mapping[str, str] | None = None,
+        body: bytes | str | None = None,
+        wait: float = 0,
+        write: bool = False,
+        timeout: float | None = None,
+        attempt: float = FIRST_ATTEMPT,
+        stream: float = 0,
+        interrupt: Interrupt | None = None,
+    ) -> Answer:
+        """Send a request, and return the node's response or raise its error.
+
+        ``wait`` is the time for which the node may hold the request. ``write`` means that the request has an
+        Idempotency-Key: its retries are counted in a header, and a lost response is an unknown outcome. ``attempt``
+        is the time after which another endpoint is tried. A nonzero ``stream`` leaves the body unread, and is the
+        timeout of each read by the caller. An interrupted call without a response raises the error of its last attempt.
+
+        An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not count, and the
+        timeout is extended once if this process was paused.
+        """
+        target = _target(path, query)
+        if isinstance(body, str):
+            body = body.encode("latin-1")
+        all_headers = {**self._credentials.headers(), **(headers or {})}
+        size = len(body or b"") / BYTES_PER_SECOND
+        end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
+        restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
+        is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
+        attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
+        expected, may_extend = time.monotonic(), timeout is None
+        not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
+        foreign: set[int] = set()  # the endpoints that belong to another cluster
+        refusal: HawserError | None = None  # the last error that explains more than a later timeout would
+        while True:
+            pin = self._pin.value
+            if self._folder:
+                began = time.monotonic()
+                all_headers["Authorization"] = "Bearer " + self._attach(self._folder, bool(write and sent)).token
+                if timeout is None:  # starting the node does not count
+                    end, expected = end + time.monotonic() - began, expected + time.monotonic() - began
+            else:
+                is_replaced = self.is_local and len(foreign) == len(self._endpoints) and not self._pin.is_given
+                all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin  # `hawser dev` was restarted
+            index = self._next_endpoint(not_before)[0] if not_before else self._preferred
+            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
+            if len(self._endpoints) > 1:
+                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
+            if write and sent:
+                all_headers["Hawser-Attempt"] = str(sent + 1)
+            if is_transfer:
+                all_headers["Progress-Id"] = os.urandom(16).hex()
+            latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
+            exchange, sent_at = _Exchange(self._endpoints[index], limit, stream, latest, interrupt), now()
+            error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
+            if closes != self._closes:  # a call that began before close leaves nothing open
+                self._disconnect()
+            self._pin.update(pin, exchange.cluster)
+            expected += limit + exchange.duration
+            if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
+                end += max(exchange.duration - self._timeout / 4, 0)
+            self._has_response |= isinstance(error, Answer) or error.__cause__ is None
+            if isinstance(error, Answer):
+                self.clock.observe_header(error.headers.get(TEST_CLOCK), sent_at)
+                return error
+            if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
+                raise error
+            sent += exchange.sent and error.retry == "same-id"
+            attempts += 1
+            if error.code == "wrong_cluster":
+                foreign.add(index)
+            if error.code == "wrong_cluster" or isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                refusal = error
+            if exchange.delay:
+                not_before[index] = time.monotonic() + exchange.delay
+            if self._preferred == index:
+                self._preferred = (index + 1) % len(self._endpoints)
+            if attempts % len(self._endpoints) == 0 or (error.retry == "backoff" and exchange.sent):
+                sleep = pause * random.uniform(0.5, 1)  # noqa: S311
+                pause = min(2 * pause, MAX_BACKOFF)
+            else:
+                sleep = 0
+            if time.monotonic() >= expected + OVERRUN and may_extend:  # this process was paused, so the nodes had too little time
+                end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
+            _, delay = self._next_endpoint(not_before)
+            sleep = max(sleep, delay)
+            expected = time.monotonic() + sleep
+            if expected >= end:
+                final = self._give_up(refusal if refusal and error.__cause__ else error, bool(write and sent))
+                if delay:  # use up the timeout, so that a caller's own loop does not retry at once
+                    await _sleep(max(end - time.monotonic(), 0), interrupt)
+                    vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
+                raise final
+            if await _sleep(sleep, interrupt):
+                raise error
+
+    def _attach(self, folder: Folder, unknown: bool) -> Node:
+        """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
+        try:
+            node = folder.node()
+        except HawserError as error:
+            if unknown:
+                raise self._give_up(error, unknown) from error
+            raise
+        if self._node_key != node.key:
+            old, self._endpoints[:] = self._endpoints[:], [Endpoint(node.url, self._credentials)]
+            self._node_key = node.key
+            _retire(old)
+        return node
+
+    def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
+        """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
+        moment, best, count = time.monotonic(), self._preferred, len(self._endpoints)
+        delays = {index % count: max(not_before.get(index % count, moment) - moment, 0) for index in range(best, best + count)}
+        return min(delays.items(), key=lambda item: item[1])
+
+    def _diagnose(self, cause: BaseException | None) -> str:
+        """Return advice if the cause of a failed request points to a wrong setting, or an empty string."""
+        if self._folder:
+            return ""
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            if cause.verify_code in _NAME_MISMATCH:
+                return "the node's certificate does not list this host; use a name that it lists, or add the name to it"
+            return "the node's certificate is not trusted; check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
+        if not self._has_response and isinstance(cause, ConnectionResetError | http.client.BadStatusLine):
+            return "the address sent no HTTP response; $HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
+        if [e.url for e in self._endpoints] == [DEFAULT_URL] and variable("HAWSER_ENDPOINTS") and not variable("HAWSER_URL"):
+            return "$HAWSER_ENDPOINTS applies only to Go and the command line; set $HAWSER_URL to the nodes' HTTP port (7480)"
+        return ""
+
+    def _give_up(self, error: HawserError, unknown: bool) -> HawserError:
+        diagnosis = self._diagnose(error.__cause__)
+        if unknown:
+            detail = f"{error.detail}: {diagnosis}" if diagnosis else error.detail
+            final: HawserError = OutcomeUnknown(f"{detail}; an earlier attempt may have been executed")
+        elif isinstance(error, OutcomeUnknown) or (type(error) is Unavailable and error.__cause__):
+            nodes = ", ".join(endpoint.url for endpoint in self._endpoints)
+            advice = diagnosis or (
+                f"the node of {self._folder.url} does not respond; see node.log in the folder"
+                if self._folder
+                else "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as "
+                f"file:agents.hawser, or start a cluster with `hawser dev` or `python -m hawserdb.dev`; tried {nodes}"
+            )
+            final = Unavailable(f"{error.detail}: {advice}")
+        else:
+            return error
+        final.__cause__ = error.__cause__
+        return final
+
+
+def _retire(endpoints: list[Endpoint]) -> None:
+    for endpoint in endpoints:
+        endpoint.retire()
+
+
+def _target(path: str, query: Mapping[str, Any] | None) -> str:
+    """Return the path and the query of a request."""
+    target = "/v1/" + (path if _PLAIN_PATH.fullmatch(path) else quote(path, safe="/"))
+    return f"{target}?{query_string(query)}" if query else target
+
+
+def query_string(query: Mapping[str, Any]) -> str:
+    """Encode query parameters. urllib is slow, so it gets only the parts that need escaping."""
+    fields = []
+    for key, value in query.items():
+        if type(value) not in (str, int) or type(key) is not str or not _PLAIN_QUERY.fullmatch(key):
+            fields.append(urlencode({key: value}, doseq=True))
+        else:
+            fields.append(f"{key}={text if _PLAIN_QUERY.fullmatch(text := str(value)) else quote_plus(text)}")
+    return "&".join(filter(None, fields))
+
+
+async def _sleep(seconds: float, interrupt: Interrupt | None) -> bool:
+    """Sleep, and report whether the interrupt has fired."""
+    if interrupt:
+        return await interrupt.wait(seconds)
+    if await can_suspend():
+        await Wait(seconds)
+    else:
+        time.sleep(seconds)
+    return False
+
+
+class _Exchange:
+    """One request and its response. ``sent`` is true if the node may have received the request."""
+
+    def __init__(
+        self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf, interrupt: Interrupt | None = None
+    ) -> None:
+        self._endpoint, self._limit, self._stream, self._end, self._interrupt = endpoint, limit, stream, end, interrupt
+        self._generation = endpoint.generation
+        self._transfer: Transfer | None = None
+        self.sent = False
+        self.cluster: str | None = None  # the cluster that the response names
+        self.delay = 0.0  # seconds that an error response asks the caller to wait
+        self.duration = 0.0  # seconds during which the transfer of a state made progress
+
+    async def run(
+        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], connect_timeout: float
+    ) -> Answer | HawserError:
+        """Return the node's successful response, its error, or the error that prevented a response."""
+        head = request_head(method, target, self._endpoint.authority, headers, None if body is None else len(body))
+        try:
+            sock = self._endpoint.acquire(connect_timeout, self._interrupt.attempt if self._interrupt else None)
+            answer = await self._exchange(sock, Response(method), head, body or b"", headers)
+        except (OSError, http.client.HTTPException) as cause:
+            kind = OutcomeUnknown if self.sent else Unavailable
+            error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
+            error.__cause__ = cause
+            return error
+        self.cluster = answer.headers.get(_pin.HEADER)
+        if _is_result(answer):
+            return answer
+        self.delay = _delay_of(answer)
+        return _error_of(answer)
+
+    async def _exchange(
+        self, sock: socket.socket, response: Response, head: bytes, body: bytes, headers: Mapping[str, str]
+    ) -> Answer:
+        try:
+            sock.settimeout(self._limit)
+            self.sent = True
+            if "Progress-Id" in headers:
+                self._transfer = Transfer(sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
+            with self._interrupt.attempt(sock) if self._interrupt else contextlib.nullcontext():
+                is_sent = self._send(sock, head, body)
+                while not response.status:
+                    response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
+            if self._stream and response.status == 200:
+                return Answer(200, response.headers, b"", Stream(sock, response, self._stream))
+            while not response.is_complete:
+                response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
+        except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
+            sock.close()
+            raise
+        finally:
+            if self._transfer:
+                self.duration, self._transfer = self._transfer.duration, None  # ends a reference cycle
+        if is_sent and response.keeps_alive and not (self._interrupt and self._interrupt.fired.is_set()):
+            self._endpoint.release(sock, self._generation)
+        else:
+            sock.close()
+        return Answer(response.status, response.headers, response.take())
+
+    def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
+        """Send a request, and report whether all of it was sent."""
+        try:
+            if self._transfer and len(body) > CHUNK_SIZE:
+                sock.sendall(head)
+                self._transfer.send(body)
+            else:
+                sock.sendall(head + body)
+        except (BrokenPipeError, ConnectionResetError):
+            return False  # a node that rejects a request may respond and close the connection before it has read the body
+        return True
+
+    def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
+        """Ask the node for how many seconds the request has been idle. Return None if the node does not report it."""
+        credentials = {name: value for name, value in headers.items() if name == "Authorization"}
+        answer = block(
+            _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials, limit)
+        )
+        try:
+            return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
+        except (ValueError, TypeError, KeyError):
+            return None
+
+
+_CONTENT_TYPES = ("application/json", "application/vnd.hawser.parts", "text/event-stream")
+
+
+def _is_result(answer: Answer) -> bool:
+    """Report whether a response is a node's successful result, and not an error or a proxy's page."""
+    if answer.status in (204, 304):
+        return True
+    kind = answer.headers.get("Content-Type", "")
+    return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _CONTENT_TYPES)
+
+
+def _delay_of(answer: Answer) -> float:
+    """Return the seconds that an error response asks the caller to wait."""
+    delay = delay_in({name.lower(): str(value) for name, value in answer.headers.items()}) or 0
+    # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
+    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= MAX_BACKOFF else delay
+
+
+def _error_of(answer: Answer) -> HawserError:
+    """Return the error in a response. A response without an error code comes from a proxy in front of the node."""
+    try:
+        problem = json.loads(answer.body)
+        if isinstance(problem, dict) and "code" in problem and "retry" in problem:
+            return from_problem(problem)
+    except ValueError:
+        pass
+    code, _, rest = answer.headers.get("Hawser-Error", "").partition("; retry=")
+    if rest:  # the response to HEAD has no body
+        return from_problem({"code": code, "retry": rest})
+    text = answer.body[:200].decode("utf-8", "replace")
+    return OutcomeUnknown(f"status {answer.status} from a server that is not a Hawser node: {text!r}")

@@ -1,0 +1,201 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Claims due agents from the cluster's queues. Durable workers and ``serve`` take their work from here."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+import logging
+import math
+import secrets
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._base.version import Version
+from .._leases.hold import LONG_POLL, Hold, checked_ttl, now
+from .._store.agent import Owned
+from .._store.message import Message
+from .._transport.http import Interrupt
+
+if TYPE_CHECKING:
+    from .._client.client import Hawser
+
+T = TypeVar("T")
+log = logging.getLogger("hawserdb")
+
+# The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _wake.
+TOPIC, LISTEN = "hawser.topic", "hawser.listen"
+LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
+DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
+ADMITTED, OUTDATED = "admitted", "outdated"  # of a grant; no worker has the definition of an outdated limit
+
+MAX_CLAIMS = 64  # agents per call
+MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
+PAUSE = 1.0  # seconds before a failed call is repeated
+RECHECK = 30.0  # seconds after which a cluster without definitions of limits is asked again
+
+
+@dataclass(frozen=True)
+class Topic:
+    """Selects one queue of a prefix. The leader prefers the highest priority, and then the fewest running agents."""
+
+    topic: str
+    max: int = 0  # the max number of agents to claim from the queue; 0 sets no limit
+    priority: int = 0
+    running: int = 0
+    limit_definition: str = ""  # identifies the limit that the caller's code has for the queue's agents
+
+
+class Grant:
+    """A due agent that this process has claimed. The claim is renewed until :meth:`release`."""
+
+    def __init__(self, db: Hawser, found: Mapping[str, Any], ttl: float, since: float) -> None:
+        hold = Hold(db, "claims", found["agent"], ttl, {"priority": 0})
+        hold._adopt(found, since)
+        self.own = Owned(db, hold)
+        self.version = Version.of(found["version"])
+        self.topic: str = found.get("topic", "")
+        self.reason: str = found["reason"]
+        """Why the agent was due: ``"wake"``, ``"message"`` or ``"expired"``."""
+        self.failures: int = found.get("failures", 0)
+        """The number of postponements and expired claims since the agent's last save."""
+        self.admission: str = found.get("admission", ADMITTED)
+        """Unless ADMITTED, the agent has another limit than the caller, and the claim counts under no limit."""
+        self.since = since
+        """A time on the local clock after which the cluster granted the claim."""
+        self.messages = [Message.of(message) for message in found.get("messages") or ()]
+        self.may_have_messages = bool(self.messages or found.get("more_messages"))
+        """Whether the inbox may have messages. A large response omits those of its last agents."""
+        self._state: str | None = found.get("state_base64")
+
+    def load(self, read: Callable[[bytes, str], T]) -> T:
+        """Call ``read`` with the agent's state and content type. Only a large or damaged state needs a request."""
+        own, version = self.own, self.version
+        state = None if self._state is None else base64.b64decode(self._state)
+        if state is None or own.head != own.hold._grant["head"] or hashlib.sha256(state).hexdigest() != version.sha256:
+            return own._load(read)
+        own._at(own.head, own._seen or "", state)
+        return read(state, version.content_type)
+
+    def release(self) -> None:
+        """Release the agent. If it is still due, any worker gets it again at once."""
+        self.own.hold.release()
+
+
+def checked_grace(grace: float) -> float:
+    """Return a worker's grace period as a valid timeout, or raise Invalid."""
+    if not (isinstance(grace, int | float) and grace >= 0):
+        raise Invalid(f"grace must be a non-negative number of seconds, not {grace!r}")
+    return min(grace, threading.TIMEOUT_MAX)
+
+
+def postpone(own: Owned, seconds: float) -> None:
+    """Make an agent due after a delay, and not earlier. Call it after the last save, directly before the release.
+
+    A failure is only logged, because the agent is then merely due sooner.
+    """
+    body = {"agent": own.name, "fence": own.hold.fence, "delay_ms": math.ceil(1000 * min(max(seconds, 0), MAX_DELAY))}
+    try:
+        own.check()
+        own._db.call("POST", "queues/postpone", body=json.dumps(body).encode(), timeout=own.hold.ttl)
+    except HawserError as error:
+        log.log(logging.DEBUG if isinstance(error, OwnershipLost) else logging.WARNING, "cannot postpone %r: %s", own.name, error)
+
+
+def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
+    """Count a claim under the limit in its agent's labels or, with ``rate``, count one more start under that limit's key.
+
+    Return whether the limit allows that, and the seconds until the start. Return None below feature level 5.
+    """
+    body = {"prefix": prefix, "agent": own.name, "fence": own.hold.fence, "rate": rate}
+    try:
+        answer = own._db.call("POST", "queues/admit", body=json.dumps(body).encode()).json()
+    except HawserError as error:
+        if error.code != "unimplemented":
+            raise
+        return None
+    return answer["admitted"], answer["wait_ms"] / 1000
+
+
+class Claimer:
+    """Makes the waiting claim calls for one prefix. One thread calls :meth:`claim`; any thread may interrupt it."""
+
+    def __init__(self, db: Hawser, prefix: str, ttl: float, *, serve: bool = False) -> None:
+        self._db, self._prefix, self._ttl, self._serve = db, prefix, checked_ttl(ttl), serve
+        self._interrupt = Interrupt(now)
+        self._stopped = threading.Event()
+        self._logged = ""  # the code of the last error that was logged
+        self._recheck_at = -math.inf
+        self.accepted: Future[None] = Future()
+        """Done once the cluster has accepted a claim call, which shows that it has queues."""
+
+    def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = "") -> list[Grant]:
+        """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
+
+        The list is empty after the wait, an interruption or an outage. An outage, and a cluster that is too old,
+        are logged once. Errors that no retry can fix, such as a missing permission, are raised.
+        With ``agent``, the call claims only that agent, and waits only for its limit. It then raises all errors.
+        """
+        interrupt = self._interrupt
+        queues = [{**vars(topic)} for topic in topics]
+        for queue in queues:
+            if not (queue["limit_definition"] and now() >= self._recheck_at):
+                del queue["limit_definition"]
+        request = {
+            "prefix": self._prefix,
+            "serve": self._serve,
+            "leases": secrets.token_bytes(16 * min(count, MAX_CLAIMS)).hex(" ", 16).split(),
+            "ttl_ms": int(1000 * self._ttl),
+            "wait_ms": int(1000 * wait),
+            "instance": self._db.instance,
+            **({"queues": queues} if queues else {}),
+            **({"agent": agent} if agent else {}),
+        }
+        try:
+            if self._stopped.is_set():
+                return []
+            answer = self._db.call("POST", "queues/claim", body=json.dumps(request).encode(), wait=wait, interrupt=interrupt).json()
+        except HawserError as error:
+            if agent and not interrupt.fired.is_set():
+                raise
+            if error.code == "invalid" and any("limit_definition" in queue for queue in queues):  # nodes of 0.3.0 reject the field
+                self._recheck_at = now() + RECHECK
+                return self.claim(count, topics, wait, agent=agent)
+            if not interrupt.fired.is_set():
+                self._handle(error)
+            return []
+        finally:
+            if interrupt.fired.is_set():
+                self._interrupt = Interrupt(now)
+        self._logged = ""
+        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
+        self._db._clock.observe(answer.get("time_ms"), since)
+        if not self.accepted.done():
+            self.accepted.set_result(None)
+        return [Grant(self._db, found, self._ttl, since) for found in answer.get("claims") or ()]
+
+    def interrupt(self) -> None:
+        """Make the current call of :meth:`claim` return soon. If there is none, the next call returns at once."""
+        self._interrupt.fire()
+
+    def stop(self) -> None:
+        """Make the current call and all later calls of :meth:`claim` return soon."""
+        self._stopped.set()
+        self.interrupt()
+
+    def _handle(self, error: HawserError) -> None:
+        is_too_old = error.code == "unimplemented"
+        if error.retry == "never" and not is_too_old and error.code not in ("storage_full", "busy", "lease_expired"):
+            raise error
+        if self._logged != error.code:
+            self._logged = error.code
+            advice = "queues need feature level 4, so upgrade all nodes to 0.3.0 or later: " if is_too_old else ""
+            log.warning("cannot claim work under %r, retrying: %s%s", self._prefix, advice, error)
+        self._stopped.wait(PAUSE)
