@@ -3,9 +3,9 @@
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import doctest
-import importlib
 import pathlib
 import re
 import subprocess
@@ -35,14 +35,24 @@ def test_the_reference_is_up_to_date() -> None:
     assert page == (DOCS.parent / "sdk/python/REFERENCE.md").read_text(), "run `make reference`"
 
 
+def examples_of_docstrings():
+    """doctest's own search skips a class whose __module__ names another module."""
+    package = pathlib.Path(hawserdb.__path__[0])
+    for file in sorted([*package.glob("_*/*.py"), *package.glob("durable/*.py"), package / "testing.py"]):
+        for node in ast.walk(ast.parse(file.read_text())):
+            if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+                line = getattr(node, "lineno", 0)
+                name = f"doc-{file.parent.name}-{file.stem}-{line}"
+                found = doctest.DocTestParser().get_doctest(ast.get_docstring(node) or "", {}, name, str(file), line)
+                if found.examples:
+                    yield found
+
+
 def test_the_examples_of_the_reference_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
     """Run the example of each docstring in a namespace of its own, and compare what it prints."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     runner = doctest.DocTestRunner()
-    examples = []
-    durable = ("durable", "durable.workflow", "durable.decorator")
-    for name in ("client", "agent", "run", "message", "several", "calls", "aio", "testing", *durable):
-        examples += [found for found in doctest.DocTestFinder().find(importlib.import_module(f"hawserdb.{name}")) if found.examples]
+    examples = list(examples_of_docstrings())
     assert len(examples) > 12
     for example in examples:
         monkeypatch.setenv("HAWSER_NAMESPACE", example.name.replace("_", "-").lower())

@@ -3,11 +3,12 @@
 
 """Hawser keeps the state of agents when processes, machines and networks fail."""
 
-from ._agents.registry import AsyncService, Instance, Service
-from ._agents.run import Done, Turn
-from ._agents.serve import ServeTurn
-from ._agents.votes import TxnRequest
-from ._base.errors import (
+from . import effect, question, transient  # noqa: F401 - released attributes of the package
+from .agent import Agent, Owned
+from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncServeTurn, AsyncStreamReader, AsyncTransaction, AsyncTurn, AsyncWatch
+from .calls import CallPolicy
+from .client import Hawser
+from .errors import (
     Aborted,
     Busy,
     CallFailed,
@@ -29,26 +30,17 @@ from ._base.errors import (
     VersionGone,
     VoteNo,
 )
-from ._base.version import AgentInfo, Change, Diff, Version
-from ._client.aio import (
-    AsyncAgent,
-    AsyncHawser,
-    AsyncOwned,
-    AsyncServeTurn,
-    AsyncStreamReader,
-    AsyncTransaction,
-    AsyncTurn,
-    AsyncWatch,
-)
-from ._client.client import Hawser
-from ._leases.hold import Hold
-from ._store.agent import Agent, Owned
-from ._store.message import Message
-from ._store.several import Transaction
-from ._store.streams import StreamEvent, StreamReader, StreamURL
-from ._store.watch import Event, Watch
-from ._tasks.calls import CallPolicy
-from ._workers.health import Check, probe, serve_probes
+from .health import Check, probe, serve_probes
+from .hold import Hold
+from .message import Message
+from .registry import AsyncService, Instance, Service
+from .run import Done, Turn
+from .serve import ServeTurn
+from .several import Transaction
+from .streams import StreamEvent, StreamReader, StreamURL
+from .version import AgentInfo, Change, Diff, Version
+from .votes import TxnRequest
+from .watch import Event, Watch
 
 __version__ = "0.4.0"
 

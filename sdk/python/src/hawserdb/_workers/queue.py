@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
-# The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _wake.
+# The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _base.wake.
 TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"

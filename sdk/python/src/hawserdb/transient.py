@@ -1,0 +1,11 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Classifies the errors of common libraries as transient or permanent, without importing the libraries."""
+
+from ._base.public import publish
+from ._base.transient import is_transient, retry_after
+
+__all__ = ["is_transient", "retry_after"]
+
+publish(__name__, "_base.transient")

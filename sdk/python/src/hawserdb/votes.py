@@ -1,0 +1,11 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Transactions on which the owners of agents vote: the initiator's side and the participant's side."""
+
+from ._agents.votes import TxnRequest
+from ._base.public import publish
+
+__all__ = ["TxnRequest"]
+
+publish(__name__, "_agents.votes")
