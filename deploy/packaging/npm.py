@@ -28,7 +28,7 @@ NODE_NAMES = {"windows": "win32", "amd64": "x64"}  # where Node.js and Go differ
 
 
 def program_manifest(system: str, processor: str) -> dict[str, Any]:
-    """Return the package.json of the program for a platform. sdk/typescript/src/program.ts relies on its name and path."""
+    """Return the package.json of the program for a platform. sdk/typescript/src/base/program.ts relies on its name and path."""
     os, cpu = NODE_NAMES.get(system, system), NODE_NAMES.get(processor, processor)
     return {
         "name": f"@hawserdb/server-{os}-{cpu}",

@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { Hawser } from "../../../sdk/typescript/src/client";
+import { Hawser } from "../../../sdk/typescript/src/client/client";
 import { startServer } from "../../../sdk/typescript/src/testing";
 import { openBrowser } from "./browser";
 import { compiledReader } from "./manual";

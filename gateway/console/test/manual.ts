@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
-import type { Hawser } from "../../../sdk/typescript/src/client";
+import type { Hawser } from "../../../sdk/typescript/src/client/client";
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
 

@@ -11,7 +11,7 @@ import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { Hawser } from "../../../sdk/typescript/src/client";
+import { Hawser } from "../../../sdk/typescript/src/client/client";
 import { freeBase } from "../../../sdk/typescript/src/testing";
 import { openBrowser, openConsole } from "./browser";
 

@@ -7,10 +7,10 @@
  * @module
  */
 
-import type { Agent } from "./agent.js";
-import { Hawser } from "./client.js";
-import { HawserError, hasCode } from "./errors.js";
-import { timeFor } from "./http.js";
+import { HawserError, hasCode } from "./base/errors.js";
+import { Hawser } from "./client/client.js";
+import type { Agent } from "./store/agent.js";
+import { timeFor } from "./transport/http.js";
 
 export {
   claimTopics,
@@ -20,7 +20,7 @@ export {
   mayClaimLater,
   ProcessLease,
   type TopicOptions,
-} from "./process-lease.js";
+} from "./adapters/process-lease.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const maxEntries = 256;

@@ -7,6 +7,6 @@
  * @module
  */
 
-export { type Job, Jobs, type JobsOptions } from "./jobs.js";
-export { type Edited, Lines, nameOf } from "./lines.js";
-export { decodeRow, encodeRow, Rows, type RowsOf } from "./rows.js";
+export { type Job, Jobs, type JobsOptions } from "./adapters/jobs.js";
+export { type Edited, Lines, nameOf } from "./adapters/lines.js";
+export { decodeRow, encodeRow, Rows, type RowsOf } from "./adapters/rows.js";

@@ -7,9 +7,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { Hawser } from "./client.js";
-import { HawserError } from "./errors.js";
-import { findProgram, installAdvice } from "./program.js";
+import { HawserError } from "./base/errors.js";
+import { findProgram, installAdvice } from "./base/program.js";
+import { Hawser } from "./client/client.js";
 
 const httpOffset = 60; // offset of the HTTP port from the port for Go clients
 const step = 10; // offset between the ports of two nodes

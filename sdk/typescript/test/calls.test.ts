@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
-import { sleep } from "../src/http.js";
+import { isTransient, retryAfterMs } from "../src/base/transient.js";
 import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
-import { isTransient, retryAfterMs } from "../src/transient.js";
+import { sleep } from "../src/transport/http.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;

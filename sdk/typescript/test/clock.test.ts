@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
+import { findProgram } from "../src/base/program.js";
 import { Hawser, type ServeStep } from "../src/index.js";
-import { findProgram } from "../src/program.js";
 import { freeBase } from "../src/testing.js";
 import { until } from "./relay.js";
 

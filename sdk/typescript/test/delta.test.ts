@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { after, before, test } from "node:test";
-import { deltaType, difference } from "../src/delta.js";
+import { deltaType, difference } from "../src/codec/delta.js";
 import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { relayTo } from "./relay.js";

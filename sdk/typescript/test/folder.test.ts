@@ -13,8 +13,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { findProgram, serverPackage } from "../src/base/program.js";
 import { Hawser } from "../src/index.js";
-import { findProgram, serverPackage } from "../src/program.js";
 import { until } from "./relay.js";
 
 const root = mkdtempSync(join(tmpdir(), "hawser-"));

@@ -8,18 +8,25 @@
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
 const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may have no recorded declarations yet
 const separator = /^\/\/ file (.*)\n/m;
 
+/** Returns the paths of the declaration files below a folder. */
+function declarations(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".d.ts"))
+    .sort();
+}
+
 /** Returns the declarations of a built package as one text, without comments and private members. */
 export function record(folder: string): string {
   const { exports } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   const entries = Object.values<{ types: string }>(exports).map(({ types }) => basename(types));
-  const files = readdirSync(join(folder, "dist/src")).filter((file) => file.endsWith(".d.ts"));
+  const files = declarations(join(folder, "dist/src"));
   const texts = files.map((file) => {
     const text = readFileSync(join(folder, "dist/src", file), "utf8").replace(/^ *(\/\*\*.*?\*\/|#private;)\n/gms, "");
     return `// file ${file}${entries.includes(file) ? " (entry)" : ""}\n${text.replace(/^ *protected .*\n/gm, "")}`;
@@ -38,10 +45,13 @@ function unpack(recording: string, folder: string): string[] {
     // Make the released declarations import the current client and agent classes. Programs get
     // these objects from the current package, so a new method in either class must not count as a
     // breaking change.
-    writeFileSync(
-      join(folder, file),
-      isEntry ? text.replace(/^(import .* from )"\.\/(client|agent)\.js"/gm, '$1"../now/$2.js"') : text,
-    );
+    const path = join(folder, file);
+    const now = join(relative(dirname(path), dirname(folder)), "now");
+    const current = text
+      .replace(/^(import .* from )"\.\.?\/(client\/)?client\.js"/gm, `$1"${now}/client/client.js"`)
+      .replace(/^(import .* from )"\.\.?\/(store\/)?agent\.js"/gm, `$1"${now}/store/agent.js"`);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, isEntry || file.startsWith("adapters/") ? current : text);
     if (isEntry) entries.push(basename(file, ".d.ts"));
   }
   return entries;
@@ -77,7 +87,7 @@ export function breaks(folder: string, recording: string): string {
  */
 function programOf(released: string, entry: string): string {
   const text = readFileSync(join(released, `${entry}.d.ts`), "utf8");
-  const all = readdirSync(released).map((file) => readFileSync(join(released, file), "utf8"));
+  const all = declarations(released).map((file) => readFileSync(join(released, file), "utf8"));
   const listed = Array.from(text.matchAll(/^export (?:type )?\{(.+)\}/gm), ([, names]) => names as string).join(",");
   const declared = Array.from(text.matchAll(/^export (?:declare class|interface|type) (\w+)/gm), ([, name]) => name as string);
   const lines = [

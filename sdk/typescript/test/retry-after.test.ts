@@ -8,10 +8,10 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
+import { Jobs } from "../src/adapters/jobs.js";
+import { retryAfterMs } from "../src/base/transient.js";
 import { Hawser } from "../src/index.js";
-import { Jobs } from "../src/jobs.js";
 import { startServer } from "../src/testing.js";
-import { retryAfterMs } from "../src/transient.js";
 
 /** Starts a server that first fails with these headers. Returns its URL and the times of its requests. */
 async function serve(t: TestContext, status: number, ...failures: Record<string, string>[]) {

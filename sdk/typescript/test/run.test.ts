@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
+import { isTransient } from "../src/agents/run.js";
 import { done, HawserError } from "../src/index.js";
-import { isTransient } from "../src/run.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
 

@@ -6,11 +6,11 @@
 import assert from "node:assert/strict";
 import { createHash, randomInt } from "node:crypto";
 import { after, before, type TestContext, test } from "node:test";
-import { apply, deltaType } from "../src/delta.js";
+import { apply, deltaType } from "../src/codec/delta.js";
+import { limits } from "../src/codec/layout.js";
+import { cacheLimits, SaveCache } from "../src/codec/save-cache.js";
+import { decode, encode } from "../src/codec/state.js";
 import { done, Hawser } from "../src/index.js";
-import { limits } from "../src/layout.js";
-import { cacheLimits, SaveCache } from "../src/save-cache.js";
-import { decode, encode } from "../src/state.js";
 import { type Server, startServer } from "../src/testing.js";
 import { relayTo } from "./relay.js";
 

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { scrub } from "../src/scrub.js";
+import { scrub } from "../src/base/scrub.js";
 
 test("secrets are hidden", () => {
   process.env.SHOP_KEY = "from-hunter22";

@@ -12,8 +12,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { inspect } from "node:util";
+import { parseAddresses, setting } from "../src/base/setting.js";
 import { Hawser, HawserError, type HawserOptions } from "../src/index.js";
-import { parseAddresses, setting } from "../src/setting.js";
 
 type Case<T> = { name: string; text: string; want?: T; error?: boolean };
 const cases: { tokens: Case<string>[]; addresses: Case<string[]>[] } = JSON.parse(

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, encode } from "../src/state.js";
+import { decode, encode } from "../src/codec/state.js";
 
 const again = (state: unknown) => {
   const { data, type } = encode(state);

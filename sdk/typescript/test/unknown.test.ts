@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasCode } from "../src/errors.js";
-import { decodeJson, type Encoded, encode } from "../src/state.js";
-import { UnknownFields } from "../src/unknown.js";
+import { hasCode } from "../src/base/errors.js";
+import { decodeJson, type Encoded, encode } from "../src/codec/state.js";
+import { UnknownFields } from "../src/codec/unknown.js";
 
 type Item = { id: number; n: number };
 type Order = { main: Item; items: Item[] };

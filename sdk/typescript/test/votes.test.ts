@@ -5,9 +5,9 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { isTransient } from "../src/base/transient.js";
 import { done, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
-import { isTransient } from "../src/transient.js";
 import { awaitUndelete } from "./copies.js";
 import { until } from "./relay.js";
 

@@ -5,8 +5,8 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import type { IfChanged } from "../src/codec/recorded.js";
 import { done, hasCode, type Recorded, type Turn } from "../src/index.js";
-import type { IfChanged } from "../src/recorded.js";
 import { type Server, startServer } from "../src/testing.js";
 import { until } from "./relay.js";
 

@@ -1,0 +1,142 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Questions between agents. Each question is sent once, even if another process repeats the step
+// that asks.
+
+import { hex, join, sha256 } from "../base/bytes.js";
+import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { finished, labelHeader } from "../base/version.js";
+import { type Encoded, encode } from "../codec/state.js";
+import type { Owned, ReceiveOptions } from "../store/agent.js";
+import type { Message } from "../store/message.js";
+
+export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
+export const answers = "hawser.answers"; // the label of an answer: the id of the question
+
+const pollInterval = 5000; // ms between checks that the recipient can still answer
+export const maxConsumed = 100; // max messages that one save can consume
+
+/**
+ * The questions that an agent asks between two saves.
+ *
+ * A question's id is derived from the agent version at which the step began, the question, and the
+ * number of identical questions answered since that version. If a process dies, the process that
+ * repeats the step therefore derives the same id. The SDKs of all languages use the same message
+ * labels, but derive different ids.
+ */
+export class Questions {
+  /** Called before the wait for an answer, after the question was sent. Its result is called after the wait. */
+  beginWait = (): (() => void) => () => {};
+  readonly #own: Owned;
+  readonly #ensureVersion: () => Promise<void>;
+  readonly #answered = new Map<string, number>();
+  readonly #sessions = new Set<string>();
+  readonly #seen = new Set<number>();
+
+  /** `ensureVersion` saves the agent's first version, if it has none. */
+  constructor(own: Owned, ensureVersion: () => Promise<void> = async () => {}) {
+    this.#own = own;
+    this.#ensureVersion = ensureVersion;
+  }
+
+  /** Returns the answer, or undefined after the timeout. */
+  async ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined> {
+    const own = this.#own;
+    const to = own.db.nameOf(agent);
+    if (to === own.name) throw invalid("an agent cannot ask itself: it would wait forever");
+    const { data } = encode(question);
+    await this.#ensureVersion();
+    const what = await digest(`${own.name}\n${to}\n`, data);
+    const count = this.#answered.get(what) ?? 0;
+    const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
+    const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
+    let after = 0;
+    const find = async (ms: number): Promise<Message | undefined> => {
+      for (let wait = ms; ; wait = 0) {
+        const found = await own.inbox(after, wait, options.signal);
+        if (found.length === 0) return undefined;
+        for (const message of found) {
+          after = message.number;
+          if (answers in message.labels) this.#seen.add(after);
+          if (message.labels[answers] !== `${session}-1`) continue;
+          this.#answered.set(what, count + 1);
+          return message;
+        }
+      }
+    };
+    const earlier = await find(0);
+    if (earlier) return earlier;
+    await this.#checkAnswerer(to);
+    await this.#send(to, data, session);
+    const endWait = this.beginWait();
+    try {
+      for (let left = end - performance.now(); left > 0; left = end - performance.now()) {
+        const answer = await find(Math.min(Math.ceil(left), pollInterval));
+        if (answer) return answer;
+        if (performance.now() < end) await this.#checkAnswerer(to);
+      }
+    } finally {
+      endWait();
+    }
+    return find(0); // an answer may have arrived in time while this process was paused or disconnected
+  }
+
+  /**
+   * Sends a question to the agent `to`. The cluster ignores the question if it was already sent in
+   * this `session`.
+   */
+  async #send(to: string, body: Encoded["data"], session: string): Promise<void> {
+    this.#sessions.add(session);
+    const headers = { "Hawser-Instance": this.#own.db.instance, ...labelHeader({ [answerTo]: this.#own.name }) };
+    try {
+      await this.#own.db.call("POST", `messages/${to}`, { query: { session, sequence: 1 }, headers, body, write: true });
+    } catch (error) {
+      if (hasCode(error, "not_found")) throw absent(to, "the agent does not exist, and no process is running it");
+      throw error;
+    }
+  }
+
+  /**
+   * Throws if the agent `to`, which should answer a question, has finished and no process runs it.
+   */
+  async #checkAnswerer(to: string): Promise<void> {
+    const { db } = this.#own;
+    const newest = await db.agent(to).newest(); // an agent without a version may still have an owner
+    if (!newest || newest.origin || !(finished in newest.labels)) return;
+    const claim = (await db.call("GET", `claims/${to}`)).json() as { holders: unknown[]; waiters: unknown[] };
+    if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and no process is running it");
+  }
+
+  /**
+   * Returns the numbers of the messages that the next save should consume. These are `consumed`,
+   * plus the answers that have arrived, including late answers.
+   */
+  settle(consumed: number[]): number[] {
+    const late = [...this.#seen].filter((number) => !consumed.includes(number)).sort((a, b) => a - b);
+    return [...consumed, ...late.slice(0, Math.max(maxConsumed - consumed.length, 0))];
+  }
+
+  /** Forgets the questions asked so far, and ends their sender sessions. Call it after a save. */
+  async close(): Promise<void> {
+    this.#answered.clear();
+    this.#seen.clear();
+    const sessions = [...this.#sessions];
+    this.#sessions.clear();
+    const call = { query: { namespace: undefined }, timeout: 1000 };
+    const end = (session: string) => this.#own.db.call("DELETE", `sessions/${session}`, call);
+    await Promise.allSettled(sessions.map(end)); // ignore failures, because an open session expires after a day
+  }
+}
+
+async function digest(text: string, data: Uint8Array = new Uint8Array()): Promise<string> {
+  return hex(await sha256(join([new TextEncoder().encode(text), data])));
+}
+
+/**
+ * Returns the error for a question whose recipient is not running. It is retryable, because agents
+ * start at different times.
+ */
+function absent(agent: string, why: string): HawserError {
+  return new HawserError({ code: "not_found", retry: "backoff", detail: `ask ${agent}: ${why}` });
+}

@@ -1,0 +1,785 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Runs an agent in steps, in one process at a time.
+
+import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { scrub } from "../base/scrub.js";
+import { causes, isAbsent, isTransient, retryAfterMs } from "../base/transient.js";
+import { finished, type Version } from "../base/version.js";
+import type { IfChanged } from "../codec/recorded.js";
+import { decode, type Encoded, encode } from "../codec/state.js";
+import { UnknownFields } from "../codec/unknown.js";
+import type { Hold } from "../leases/lease.js";
+import { logLoss, logTakeover } from "../leases/takeover.js";
+import type { Agent, Owned, ReceiveOptions } from "../store/agent.js";
+import type { Saving, Sending } from "../store/batch.js";
+import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "../store/effect.js";
+import type { Message } from "../store/message.js";
+import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
+import { TurnStream } from "../store/turn-stream.js";
+import { unlessAborted } from "../tasks/calls.js";
+import { sleep } from "../transport/http.js";
+import { HealthMonitor, type HealthOptions } from "../workers/health.js";
+import { answers, answerTo, Questions } from "./question.js";
+import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
+
+export { isTransient };
+
+/** The type of `done`. */
+export interface Done {
+  /** Marks the agent as done. */
+  readonly done: true;
+}
+
+/** The value that a step returns to finish the agent. */
+export const done: Done = { done: true }; // not a unique symbol, which would lose its type in async functions
+
+/** One step of an agent: it changes `turn.state`, and returns `done` after the last one. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a step returns nothing if the agent should continue
+export type Step<S> = (turn: Turn<S>) => Promise<Done | void> | Done | void;
+
+/** Options for `Hawser.run`. */
+export interface RunOptions<S> extends HealthOptions {
+  /** The initial state of a new agent. */
+  start: S;
+  /**
+   * Validates a loaded state, for example with a schema's `parse`. If it throws, the agent is left
+   * unchanged for another build. Stored fields that it drops are kept in the saved state.
+   */
+  parse?: (state: unknown) => S;
+  /**
+   * Validates a restored state. If it throws or returns false, the agent rolls back to the newest
+   * version that passes.
+   */
+  check?: (state: NoInfer<S>) => unknown;
+  /**
+   * Votes in transactions (`Hawser.transact`), between steps and while a step waits. It changes a copy of the state
+   * or returns the next state, or throws `VoteNo`. It may be called more than once, and must change nothing else.
+   */
+  // biome-ignore lint/suspicious/noConfusingVoidType: `prepare` returns nothing if it changes the state in place
+  prepare?: (state: NoInfer<S>, request: TxnRequest) => Promise<NoInfer<S> | void> | NoInfer<S> | void;
+  /**
+   * The format of the states that the steps produce, such as `research/2`. A state with another
+   * schema is rejected unless `migrations` converts it.
+   */
+  schema?: string;
+  /** Functions that convert states from older formats, keyed by the old schema. */
+  migrations?: Record<string, (state: unknown) => unknown>;
+  /**
+   * The time in ms after a process's last renewal until another process takes over. Default: 3000.
+   */
+  ttl?: number;
+  /**
+   * If true, a finished agent stays finished: later calls return its state without running a step.
+   */
+  once?: boolean;
+  /**
+   * The time in ms that a step may show no progress before another process takes over. By default
+   * the limit adapts to the agent's earlier steps, and is at least 10 minutes during an effect.
+   * Saves, messages, the start and end of an effect, and `turn.progress()` count as progress.
+   */
+  stepLimit?: number;
+  /**
+   * Reports whether a step that failed with an error may succeed later. Such a step is retried with
+   * a backoff of at most 3 s, or after the service's `Retry-After`. The default accepts network
+   * errors, timeouts, retryable HTTP statuses, errors with `transient: true`, and a message to an
+   * agent that has not started yet.
+   */
+  isTransient?: (error: unknown) => boolean;
+  /**
+   * Waits when a step throws `effect_unknown`, and repeats the step after the effect is resolved. By default that error
+   * ends `run`, in the owner and then in each standby.
+   */
+  waitForResolution?: boolean;
+  /**
+   * Called with a message when `run` waits or retries. Without it, only takeovers, waits for a
+   * resolution and retries of the output stream are logged, with `console.warn`.
+   */
+  log?: (message: string) => void;
+  /** Stops the run after the current step, and interrupts a wait for a message. */
+  signal?: AbortSignal;
+}
+
+const minBackoff = 50;
+const maxBackoff = 3000;
+const pollEvery = 1000; // ms between two polls of an unknown effect
+const prepareTimeout = 30_000; // ms; keeps a hung `prepare` from blocking the steps
+const maxReason = 80; // max characters of an error message in a health report
+
+/** Thrown when this process may no longer own the agent. */
+class OwnershipMoved extends Error {}
+
+/** Thrown to release the claim, so that an effect that began under the claim can be resolved. */
+class Reclaim extends Error {}
+
+/** Reports whether a version is the empty one with which a message has created the agent. */
+function isBlank({ size, content_type }: Version): boolean {
+  return !size && !content_type;
+}
+
+/** Returns the error for a version that this build must leave unchanged. */
+function foreign(own: Owned, version: number, problem: string, cause?: unknown): HawserError {
+  const detail = `version ${version} of agent ${own.name} ${problem}; run the program that wrote it, or add a migration`;
+  return new HawserError({ code: "schema", retry: "never", detail }, { cause });
+}
+
+/** The context of one step. It is valid until the step returns. */
+export class Turn<S> {
+  /** The agent, under this process's claim. */
+  readonly agent: Owned;
+  /** Aborts when the agent belongs to another process. Pass it to whatever the step calls. */
+  readonly signal: AbortSignal;
+  /** @internal Votes while the step waits. */
+  voter: Voter | undefined;
+  /**
+   * @internal Whether the step has failed. After a failure, an effect that is still running must
+   *   not set a new progress deadline, because the deadline could expire during the pause before
+   *   the retry.
+   */
+  hasFailed = false;
+  /** @internal The messages that the next save consumes. */
+  readonly consumed: Message[] = [];
+  /** @internal The chunks that the step has streamed. */
+  readonly output: TurnStream;
+  /** @internal The questions that the step has asked since its last save. */
+  readonly questions: Questions;
+  #announced = 0;
+  #state: S;
+  readonly #save: (turn: Turn<S>) => Promise<void>;
+  readonly #limit: number | undefined;
+  readonly #sent: Sending[] = [];
+
+  /** @internal */
+  constructor(
+    own: Owned,
+    state: S,
+    save: (turn: Turn<S>) => Promise<void>,
+    limit: number | undefined,
+    warn: (message: string) => void,
+    found?: () => Promise<void>,
+  ) {
+    this.agent = own;
+    this.#state = state;
+    this.signal = own.signal;
+    this.#save = save;
+    this.#limit = limit;
+    this.output = new TurnStream(own, warn);
+    this.questions = new Questions(own, found);
+    this.progress();
+  }
+
+  /**
+   * The state that the step changes. It is saved when the step returns, and unsaved changes are
+   * discarded if the step fails.
+   */
+  get state(): S {
+    this.voter?.read(this.#state);
+    return this.#state;
+  }
+
+  /** Replaces the state. */
+  set state(state: S) {
+    this.voter?.assign();
+    this.#state = state;
+  }
+
+  /** Reports progress, and allows `ms` until the next report. The default is `stepLimit`. */
+  progress(ms?: number): void {
+    if (this.hasFailed) return;
+    this.#announced = ms ?? 0;
+    this.agent.hold.detector.progress(ms);
+    this.agent.hold.progress(ms ?? this.#limit);
+  }
+
+  /**
+   * Throws if another process may own the agent by now. Call it in long steps that make no other
+   * calls.
+   */
+  check(): void {
+    this.agent.check();
+  }
+
+  /**
+   * Makes a call that must not happen twice: see `Agent.effect`. Unless `run` has a `stepLimit`, an effect in flight
+   * counts as a hang only after 10 minutes or more.
+   */
+  effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
+  /**
+   * Makes a call whose result does not survive JSON.
+   *
+   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
+   * without its methods. Pass `parse`, or return plain data.
+   */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result is plain data. */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
+  async effect(id: string, call: (key: string) => unknown, options?: AnyEffectOptions): Promise<unknown> {
+    this.#renew();
+    try {
+      return await this.agent.effect(id, call, options);
+    } finally {
+      if (this.agent.hold.detector.hasEffects) this.#renew();
+      else this.progress();
+    }
+  }
+
+  /**
+   * Records progress, and restarts the step's time limit. If the step has requested a limit longer
+   * than `stepLimit` through `progress`, the longer limit applies.
+   */
+  #renew(): void {
+    if (!this.hasFailed) this.agent.hold.progress(this.#limit && Math.max(this.#limit, this.#announced));
+  }
+
+  /**
+   * Waits for the agent's next message. The save after this step consumes it. If the step fails,
+   * its retry receives the message again.
+   */
+  receive(options?: { signal?: AbortSignal }): Promise<Message>;
+  /** Waits for the next message, and returns `undefined` after `timeout`. */
+  receive(options: ReceiveOptions): Promise<Message | undefined>;
+  async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
+    const message = await this.#allowTransactions(() => this.#wait("a message", () => this.agent.receive(options)));
+    if (message) this.consumed.push(message);
+    return message;
+  }
+
+  /**
+   * Asks another agent, and waits for the answer. The question is sent once: a retry of the step,
+   * in any process, waits for the same answer. A late answer is dropped. If the other agent is not
+   * running, the step is retried after a delay.
+   */
+  ask(agent: string, question: unknown, options?: { signal?: AbortSignal }): Promise<Message>;
+  /** Asks another agent, and returns `undefined` after `timeout`. */
+  ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined>;
+  async ask(agent: string, question: unknown, options: ReceiveOptions = {}): Promise<Message | undefined> {
+    return this.#wait("an answer", () => this.questions.ask(agent, question, options));
+  }
+
+  /**
+   * Answers a question from `receive`. The answer is sent with the save after this step. For a
+   * message that is not a question, it does nothing.
+   */
+  answer(question: Message, payload: unknown): void {
+    const asker = question.labels[answerTo];
+    if (asker !== undefined) this.#sent.push([asker, encode(payload).data, { [answers]: question.id }]);
+  }
+
+  /**
+   * Lets transactions change the state during a long call, and returns the call's result. Nothing of the step is
+   * saved. The call must not use the state; read `turn.state` again afterwards.
+   */
+  wait<T>(call: () => Promise<T> | T): Promise<T>;
+  /** Waits until a transaction has changed the state. */
+  wait(): Promise<void>;
+  async wait(call?: () => unknown): Promise<unknown> {
+    const { voter } = this;
+    if (call) return this.#allowTransactions(call);
+    if (!voter) throw invalid("no transaction can change this agent: pass prepare to run(), or pass a function to wait()");
+    return this.#allowTransactions(() => this.#wait("a transaction", () => voter.change()), false);
+  }
+
+  /**
+   * Starts a transaction in which this agent may take part: see `Hawser.transact`. A committed
+   * transaction is not undone if the step fails. Let `prepare` record the transaction in the
+   * agent's state, so that a retry of the step can detect it.
+   */
+  async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
+    return this.#allowTransactions(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
+  }
+
+  /**
+   * Lets transactions change the agent's state while `work` runs. `isOperand` is true if the step
+   * may combine the result of `work` with state that it read before, as in `turn.state.n += await
+   * turn.wait(f)`.
+   */
+  async #allowTransactions<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
+    this.voter?.open(this.state, isOperand);
+    try {
+      return await work();
+    } finally {
+      await this.resume();
+    }
+  }
+
+  /**
+   * @internal Waits until any pending transaction is decided, and then lets the step use the state
+   *   again.
+   */
+  async resume(): Promise<void> {
+    const { voter } = this;
+    if (voter) await this.#wait("a transaction", () => voter.resume(this));
+  }
+
+  /** Suspends hang detection while the step waits. */
+  async #wait<T>(what: string, work: () => Promise<T>): Promise<T> {
+    const { hold } = this.agent;
+    hold.progress();
+    hold.waitsFor = what;
+    try {
+      return await hold.detector.during("wait", work);
+    } finally {
+      hold.waitsFor = "";
+      this.progress();
+    }
+  }
+
+  /**
+   * Sends a message to another agent, atomically with the save after this step. If the other agent
+   * has not started yet, the save waits for it, or creates it with the option `create`.
+   */
+  send(agent: string, payload: unknown, options: { create?: boolean } = {}): void {
+    this.#sent.push([agent, encode(payload).data, undefined, options.create]);
+  }
+
+  /**
+   * Appends a JSON value of up to 64 KiB to the agent's output stream. The first chunk is sent at
+   * once, and later chunks are batched. The call waits only during a `save`, or while more than 1 MiB
+   * is unsent. If the cluster rejects a chunk, a later call throws, and the step fails.
+   *
+   * Readers get a `commit` event when the step is saved. If the step fails or its process dies, they
+   * get a `reset`. Values that are streamed inside an effect belong to that effect: they stay if the
+   * step is repeated, because the effect does not run again.
+   */
+  stream(value: unknown): Promise<void> {
+    return this.output.add(value);
+  }
+
+  /**
+   * Saves the state in the middle of the step, and commits the streamed chunks. If the step fails
+   * later, its retry starts from this state.
+   */
+  async save(): Promise<void> {
+    if (this.voter) await this.resume();
+    await this.#wait("", () => this.#save(this));
+  }
+
+  /**
+   * @internal Calls `save` with the messages that the step has consumed and sent. If `save` fails,
+   *   the messages are kept for the next save.
+   */
+  async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
+    const consumed = this.consumed.splice(0);
+    const sent = this.#sent.splice(0);
+    try {
+      await save({ consume: this.questions.settle(consumed.map((message) => message.number)), send: sent });
+    } catch (error) {
+      this.consumed.unshift(...consumed);
+      this.#sent.unshift(...sent);
+      throw error;
+    }
+    await this.questions.close();
+  }
+}
+
+/** One call of `Hawser.run`. */
+export class Runner<S> {
+  readonly #agent: Agent;
+  readonly #step: Step<S>;
+  protected readonly options: RunOptions<S>;
+  protected readonly monitor: HealthMonitor;
+  /** The last saved state. */
+  protected saved: Encoded;
+  /** Tracks the unknown fields of the step's state, if the restored state had any. */
+  #unknown: UnknownFields | undefined;
+  /** The restored state and its decoded form, until a step gets it. */
+  #restored: [Encoded, S] | undefined;
+  #pause = minBackoff;
+  #steps = 0;
+  #lastFailure = "";
+  #voter: Voter | undefined;
+  /** The AbortError of the last failed step. */
+  #aborted: unknown;
+  /** The generation of the cluster, once it is known. */
+  #generation: string | undefined;
+
+  constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
+    for (const name of ["check", "prepare"] as const) {
+      // Validate these options now. Otherwise a `check` that is not a function would go unnoticed
+      // until the next restart, and would then reject every version.
+      if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} must be a single function`);
+    }
+    this.#agent = agent;
+    this.#step = step;
+    this.options = options;
+    this.monitor = new HealthMonitor(agent, options);
+    this.saved = encode(options.start);
+  }
+
+  /** Runs steps, or stands by while another process runs them, until the agent is done. */
+  run(): Promise<S> {
+    return this.monitor.running(() => this.#run());
+  }
+
+  /**
+   * Sets up the agent's health reports for a claim. The reports are also sent while this process
+   * waits for the claim.
+   */
+  protected readonly onHold = (held: Hold): void => {
+    this.monitor.monitor(held);
+    held.report = () => {
+      const waitsFor = held.waitsFor || this.#lastFailure;
+      const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
+      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.monitor.report() };
+    };
+  };
+
+  async #run(): Promise<S> {
+    const { signal } = this.options;
+    const before = await this.#begin();
+    for (;;) {
+      signal?.throwIfAborted();
+      try {
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.options, onHold: this.onHold });
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (error instanceof Reclaim) this.#log("claiming the agent again so that its effect can be resolved");
+        else if (error instanceof OwnershipMoved) this.#log(`waiting to claim the agent again: ${error.message}`);
+        else if (error instanceof HawserError && this.#isTransient(error)) await this.backOff(error);
+        else throw error;
+      }
+    }
+  }
+
+  /** Records the cluster's generation, and returns the number of the agent's newest version. */
+  async #begin(): Promise<number> {
+    try {
+      const answer = await this.#agent.db.call("GET", `agents/${this.#agent.name}`);
+      this.#generation = answer.headers.get("Hawser-Seen")?.split(".")[0];
+      return (answer.json() as { version?: Version }).version?.version ?? 0;
+    } catch (error) {
+      if (hasCode(error, "not_found")) return 0;
+      throw error;
+    }
+  }
+
+  /**
+   * Throws if the local cluster was replaced, so that the agent does not silently restart from its
+   * initial state.
+   */
+  #checkCluster({ db, hold, name }: Owned): void {
+    const generation = hold.seen?.split(".")[0];
+    if (generation && this.#generation && generation !== this.#generation && !hold.version && db.isLocal) {
+      const detail = `agent ${name}: the cluster was replaced (\`hawser dev\` keeps no data without --data-dir); restart the program to use the new cluster`;
+      throw new HawserError({ code: "wrong_cluster", retry: "never", detail });
+    }
+    this.#generation = generation;
+  }
+
+  /**
+   * Runs steps while this process owns the agent. `before` is the number of the agent's newest
+   * version when `run` was called.
+   */
+  async #work(own: Owned, before: number): Promise<S> {
+    this.#checkCluster(own);
+    if (this.options.signal) own.stop = AbortSignal.any([own.signal, this.options.signal]);
+    logLoss(own, this.warn);
+    await logTakeover(own, this.warn);
+    const newest = own.hold.version;
+    this.#unknown = undefined;
+    this.saved = newest ? await this.restore(own, newest) : encode(this.options.start);
+    if (newest && this.#isFinished(newest, before)) return this.state();
+    const { detector } = this.monitor;
+    detector.own(own.hold.epoch, newest?.epoch ?? 0);
+    this.#voter = await this.#vote(own);
+    for (;;) {
+      await this.#betweenSteps(own, async () => {});
+      this.options.signal?.throwIfAborted();
+      let firstSave: Promise<void> | undefined; // saves the agent's first version at most once, however many questions the step asks
+      const found = () => (firstSave ??= this.#ensureVersion(own));
+      const save = (turn: Turn<S>) => this.save(own, turn);
+      const turn = new Turn(own, this.stateForStep(own), save, this.options.stepLimit, this.warn, found);
+      turn.voter = this.#voter;
+      let isLast: boolean;
+      try {
+        isLast = (await detector.stepping(this.#lastFailure !== "", () => this.#step(turn))) === done;
+        await turn.resume(); // the step may have left a wait pending
+        own.hold.progress(); // stepLimit does not apply to the wait for the cluster
+        await turn.output.close();
+      } catch (error) {
+        turn.voter = undefined;
+        this.#check(own); // throw if the claim was lost, which may be what caused the error
+        turn.hasFailed = true;
+        own.hold.progress(); // clear the progress deadline, because stepLimit does not apply to the pause before the retry
+        await turn.output.reset();
+        const unknown = this.options.waitForResolution ? unknownEffect(error) : undefined;
+        if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
+        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.backOff(error, own)));
+        continue;
+      } finally {
+        turn.voter = undefined;
+        own.hold.progress();
+        own.rewindInbox(); // redeliver the messages that no save has consumed
+      }
+      await this.save(own, turn, isLast ? { [finished]: "true" } : {});
+      detector.saved();
+      if (isLast) return this.state();
+    }
+  }
+
+  /**
+   * Starts voting in transactions on the agent's behalf, if the program has passed a `prepare`
+   * function.
+   */
+  async #vote(own: Owned): Promise<Voter | undefined> {
+    const { prepare, schema } = this.options;
+    if (!prepare) return undefined;
+    await this.#ensureVersion(own);
+    const change = async (before: Encoded, request: TxnRequest) => {
+      const [state, unknown] = [this.#decode(before), this.#unknown && this.#newUnknown()];
+      unknown?.find(before, state);
+      const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTimeout));
+      if (result !== undefined && state !== null && typeof result !== typeof state) {
+        throw new TypeError(`prepare must return the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
+      }
+      const next = result === undefined ? state : result;
+      const encoded = unknown?.add(encode(next), next) ?? encode(next);
+      await this.#verify(this.#decode(encoded));
+      return encoded;
+    };
+    return new Voter(own, this.saved, {
+      change,
+      decode: (state) => this.#decode(state),
+      unknown: this.#unknown,
+      log: (text) => this.#log(text),
+      schema,
+    });
+  }
+
+  /** Runs a pause between steps, during which transactions may change the saved state. */
+  async #betweenSteps(own: Owned, rest: () => Promise<void>): Promise<void> {
+    if (!this.#voter) return rest();
+    own.hold.progress();
+    try {
+      this.saved = await this.#voter.betweenSteps(rest);
+    } catch (error) {
+      this.#check(own);
+      throw error;
+    }
+  }
+
+  /** Returns the newest state. If it is damaged or fails the check, it rolls back to the newest usable version. */
+  protected async restore(own: Owned, newest: Version): Promise<Encoded> {
+    if (isBlank(newest)) return encode(this.options.start);
+    const unusable = (error: unknown) => {
+      if (!hasCode(error, "corrupt", "invalid", "version_gone")) throw error;
+      return error;
+    };
+    const found = await this.#load(own, newest).catch(unusable);
+    if (!(found instanceof Error)) return found;
+    for await (const version of own.versions()) {
+      if (version.version === newest.version || isBlank(version)) continue;
+      const older = await this.#load(own, version).catch(unusable);
+      if (older instanceof Error) continue;
+      this.#log(`rolling back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
+      await own.pin(newest.version); // keep the rejected version for inspection
+      await own.rollback(version.version);
+      return older;
+    }
+    const detail = `agent ${own.name} has no usable version; nothing was written`;
+    throw new HawserError({ code: "corrupt", retry: "never", detail }, { cause: found });
+  }
+
+  /**
+   * Loads, migrates and validates a version. It throws `invalid` if the program's check rejects a state that this build
+   * fully understands, and `schema` if another build must handle the version.
+   */
+  async #load(own: Owned, { version, schema }: Version): Promise<Encoded> {
+    const { schema: wanted = "", migrations = {}, start, parse, check } = this.options;
+    const { data, type } = await own.read(version === own.head ? {} : { version });
+    const migrate = schema === wanted ? undefined : migrations[schema];
+    if (schema !== wanted && !migrate)
+      throw foreign(own, version, `has schema "${schema}", and there is no migration from it to "${wanted}"`);
+    let encoded: Encoded;
+    let state: S;
+    try {
+      encoded = migrate ? encode(migrate(decode(data, type))) : { data, type: encode(start).type };
+      state = this.#decode(encoded);
+    } catch (error) {
+      if (!hasCode(error, "invalid")) throw error;
+      throw foreign(own, version, `is intact, but this build cannot decode it: ${error.detail}`, error);
+    }
+    const unknown = parse && this.#newUnknown();
+    unknown?.find(encoded, state);
+    await this.#verify(state).catch((error) => {
+      if (!unknown?.exist || !hasCode(error, "invalid")) throw error;
+      throw foreign(own, version, `has fields that this build does not know, and ${error.detail}`, error);
+    });
+    this.#unknown = unknown?.exist ? unknown : undefined;
+    this.#restored = check ? undefined : [encoded, state];
+    return encoded;
+  }
+
+  #newUnknown(): UnknownFields {
+    return new UnknownFields((state) => this.#decode(state));
+  }
+
+  /** Throws if the program's check rejects a decoded state. The check may change the state. */
+  async #verify(state: S): Promise<void> {
+    try {
+      if ((await this.options.check?.(state)) !== false) return;
+    } catch (cause) {
+      if (!isTransient(cause)) throw invalid(`the check rejected the state: ${cause}`, cause);
+      const detail = `the state check could not finish: ${cause}`; // the check had a transient failure, so the state may still be valid
+      throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
+    }
+    throw invalid("the check rejected the state");
+  }
+
+  /** Returns the saved state, as any other process would restore it. */
+  protected state(): S {
+    return this.#decode(this.saved);
+  }
+
+  /** Returns the saved state for a step. A large JSON state reuses the unchanged items of the previous step's state. */
+  protected stateForStep(own: Owned): S {
+    const restored = this.#restored;
+    this.#restored = undefined;
+    if (restored?.[0] === this.saved) return restored[1];
+    // Decode a fresh state in two cases: the option `parse` expects objects that it has not seen
+    // before, and a failed step may have left work running that still changes the objects of the
+    // previous state.
+    const state = this.options.parse || this.#lastFailure ? this.state() : (own.cache.decode(this.saved) as S);
+    this.#unknown?.find(this.saved, state);
+    return state;
+  }
+
+  #decode({ data, type }: Encoded): S {
+    const state = decode(data, type);
+    try {
+      return this.options.parse ? this.options.parse(state) : (state as S);
+    } catch (cause) {
+      const detail = `the stored state is invalid: ${(cause as Error).message}`;
+      throw new HawserError({ code: "invalid", retry: "never", detail }, { cause });
+    }
+  }
+
+  /**
+   * Reports whether the agent has finished since this process began to wait. With the option
+   * `once`, an earlier finish also counts.
+   */
+  #isFinished({ labels, origin, version }: Version, before: number): boolean {
+    return finished in labels && !origin && (this.options.once || version > before);
+  }
+
+  /**
+   * Saves the initial state as the first version, if there is none. An agent without a version
+   * disappears with its process, and answers to it would be dropped.
+   */
+  async #ensureVersion(own: Owned): Promise<void> {
+    if (!own.head) await this.write(own, { ...this.saved, send: [] });
+  }
+
+  /** Saves the step's state and messages. If the save fails, `turn` keeps the messages for the next save. */
+  protected async save(own: Owned, turn: Turn<S>, labels: Record<string, string> = {}): Promise<void> {
+    const known = own.cache.encode(turn.state);
+    const state = this.#unknown?.add(known, turn.state) ?? known;
+    await turn.carry((messages) =>
+      turn.output.commit((streamed) => this.write(own, { ...state, ...messages, labels: { ...labels, ...streamed } })),
+    );
+    this.saved = state;
+    if (this.#voter) this.#voter.saved = state;
+    this.#pause = minBackoff;
+    this.#steps++;
+    this.#lastFailure = "";
+  }
+
+  /** Saves, and retries transient errors until the claim is lost. */
+  protected async write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
+    for (;;) {
+      try {
+        await own.write({ ...saving, schema: this.options.schema });
+        return;
+      } catch (error) {
+        if (hasCode(error, "conflict") && error.version?.txn) own.hold.lose(overtaken(error.head));
+        this.#check(own);
+        if (hasCode(error, "fenced", "wrong_generation")) throw new OwnershipMoved(error.detail);
+        if (hasCode(error, "not_found")) {
+          const others = saving.send.filter(([to, , labels]) => !(labels && answers in labels && to === error.agent));
+          const isAnswer = others.length < saving.send.length;
+          saving.send = others;
+          if (isAnswer) continue; // the recipient of an answer no longer exists, so save again without that answer
+        }
+        const isRetryable = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
+        if (!isRetryable && !hasCode(error, "txn_locked")) throw error;
+        await this.backOff(error);
+      }
+    }
+  }
+
+  #check(own: Owned): void {
+    try {
+      own.check();
+    } catch (lost) {
+      throw new OwnershipMoved((lost as HawserError).detail);
+    }
+  }
+
+  /**
+   * Reports whether an AbortError comes from a cancellation by the program rather than from a
+   * timeout. A cancellation is recognized by repetition: a signal that stays aborted throws the
+   * same error object on every retry.
+   */
+  #isCancelled(error: unknown): boolean {
+    const before = this.#aborted;
+    this.#aborted = causes(error).findLast((cause) => cause.name === "AbortError");
+    return !this.options.isTransient && before !== undefined && before === this.#aborted;
+  }
+
+  #isTransient(error: unknown): boolean {
+    return (this.options.isTransient ?? isTransient)(error);
+  }
+
+  /**
+   * Waits before a retry, with exponential backoff, and at least as long as the service requests.
+   */
+  protected async backOff(error: unknown, own?: Owned): Promise<void> {
+    // Remove secrets from the reason. It goes into the health report, which the cluster may
+    // forward, for example to a webhook.
+    const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
+    const requested = retryAfterMs(error);
+    this.#log(`will retry ${requested > maxBackoff ? `in ${Math.round(requested / 1000)} s` : "shortly"}: ${reason}`);
+    this.#lastFailure = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, maxReason);
+    await this.#sleep(Math.max(this.#nextPause(), requested), own);
+  }
+
+  #nextPause(): number {
+    const pause = this.#pause;
+    this.#pause = Math.min(2 * pause, maxBackoff);
+    return pause * (0.5 + Math.random() / 2);
+  }
+
+  /** Sleeps, and throws if the run is stopped or the claim is lost. */
+  async #sleep(ms: number, own?: Owned): Promise<void> {
+    try {
+      await sleep(ms, own?.stop ?? this.options.signal);
+    } finally {
+      if (own) this.#check(own);
+    }
+  }
+
+  /** Waits until an effect with an unknown outcome is resolved. */
+  async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
+    const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
+    this.warn(`waiting for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
+    this.#lastFailure = awaited.slice(0, maxReason);
+    for (let pause = this.#nextPause(); ; pause = pollEvery) {
+      await this.#sleep(pause, own);
+      const next = await poll(own, effect);
+      this.#check(own);
+      if (next === "release") throw new Reclaim();
+      if (next === "repeat") return;
+    }
+  }
+
+  #log(message: string): void {
+    this.options.log?.(`agent ${this.#agent.name}: ${message}`);
+  }
+
+  /** Logs a message that the user needs even without the option `log`. */
+  protected readonly warn = (message: string): void => {
+    if (this.options.log) this.#log(message);
+    else console.warn(`hawserdb: agent ${this.#agent.name}: ${message}`);
+  };
+}

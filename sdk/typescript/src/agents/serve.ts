@@ -1,0 +1,353 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Runs a step whenever an agent gets a message or reaches its wake time.
+
+import { hex, sha256 } from "../base/bytes.js";
+import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { scrub } from "../base/scrub.js";
+import { isTransient, retryAfterMs } from "../base/transient.js";
+import { finished, type Version } from "../base/version.js";
+import { checkedPrefix, millis, queueLabel, wakeLabel } from "../base/wake.js";
+import type { Hawser } from "../client/client.js";
+import { type Encoded, encode } from "../codec/state.js";
+import { logLoss, logTakeover } from "../leases/takeover.js";
+import { type LoadOptions, Owned, type ReceiveOptions } from "../store/agent.js";
+import type { Saving } from "../store/batch.js";
+import type { Message } from "../store/message.js";
+import { unlessAborted } from "../tasks/calls.js";
+import { claimDue, type Grant } from "../workers/due.js";
+import { HealthMonitor } from "../workers/health.js";
+import { answers, maxConsumed } from "./question.js";
+import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
+
+/** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
+export interface ServeTurn<S> extends Omit<Turn<S>, "receive"> {
+  /** Whether the agent's wake time has come. The save after this step clears that wake time. */
+  readonly woke: boolean;
+  /**
+   * Returns the agent's next message, which the save after this step consumes. It returns
+   * `undefined` if the inbox is empty, or if the step has taken the 100 messages that one save can
+   * consume. Without a `timeout` it does not wait, and also returns `undefined` if the message arrived
+   * after the wake time, whose step comes first.
+   */
+  receive(options?: ReceiveOptions): Promise<Message | undefined>;
+  /**
+   * Sets the time of the agent's next step, as a date or in ms since 1970, and returns at once. The
+   * time is saved with this step, and replaces any earlier wake time. `null` cancels it. Messages
+   * still cause steps before that time.
+   */
+  sleepUntil(time: Date | number | null): void;
+  /** Sets the wake time to `ms` from now, by the cluster's clock. */
+  sleepFor(ms: number): void;
+}
+
+/** One step of a served agent. It changes `turn.state`, and may return `done` to finish the agent. */
+export type ServeStep<S> = (turn: ServeTurn<S>) => ReturnType<Step<S>>;
+
+/** Options for `Hawser.serve`. */
+export interface ServeOptions<S> extends Pick<RunOptions<S>, "start" | "parse" | "check" | "schema" | "migrations" | "ttl"> {
+  /** The number of agents that this call runs at a time. Default: 100. */
+  concurrency?: number;
+  /**
+   * The time in ms that a step may show no progress before it loses the agent and is repeated.
+   * Default: 600,000.
+   */
+  stepLimit?: number;
+  /** Called with a message when a step fails or the cluster is unavailable. Default: `console.warn`. */
+  log?: (message: string) => void;
+  /** Stops serving. The call returns when the running steps have finished. */
+  signal?: AbortSignal;
+  /** The time in ms that running steps get to finish after a stop. Default: 30,000. */
+  grace?: number;
+}
+
+const minDelay = 500; // ms before a step is retried
+const maxDelay = 60_000;
+const timeSlice = 1000; // ms after which a claim starts no further step, so that a busy agent does not starve the others
+const listenLabel = "hawser.listen";
+const keptLabels = [queueLabel, "hawser.topic", listenLabel, "hawser.limit", "hawser.concurrency", "hawser.rate"];
+/**
+ * A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the
+ * real wake time, or "none".
+ */
+const unfinishedLabel = "hawser.unfinished";
+/** Marks an unfinished step that a message has caused. The step is repeated before the wake time is handled. */
+const unfinishedMessageLabel = "hawser.unfinished-message";
+/** The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures. */
+const retriesLabel = "hawser.retries";
+
+/** Serves the agents below a prefix until the signal aborts. */
+export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
+  const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000, signal } = options;
+  const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
+  const prefix = checkedPrefix(given);
+  if (typeof step !== "function") throw new TypeError("the step must be a function");
+  if (options.check && typeof options.check !== "function") throw new TypeError("check must be a single function");
+  if (!(concurrency >= 1)) throw invalid(`concurrency must be at least 1, not ${concurrency}`);
+  if (!(stepLimit > 0 && grace >= 0))
+    throw invalid(`stepLimit must be above 0 and grace at least 0, not ${stepLimit} and ${grace}`);
+  if (!(ttl >= 500)) throw invalid(`ttl must be at least 500 ms, not ${ttl}`);
+  encode(options.start);
+  let logged = "";
+  const onError = (error: unknown) => {
+    const isPassing = hasCode(error, "unimplemented", "storage_full", "busy", "lease_expired");
+    if (!(error instanceof HawserError) || (error.retry === "never" && !isPassing)) throw error;
+    if (logged !== error.code) log(`cannot claim work under ${prefix}, retrying: ${error.message}`);
+    logged = error.code;
+  };
+  // Disable failover, because no standby process waits for a served agent. Only stepLimit ends a
+  // step that hangs.
+  const runOptions = { ...options, stepLimit, log, failover: false, isTransient: () => false };
+  const handle = (grant: Grant, beginAsking: () => () => void) => {
+    logged = "";
+    return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve();
+  };
+  // This monitor lets the readiness probe pass while the worker runs no agent.
+  const idle = new HealthMonitor(db.agent(prefix), { failover: false });
+  await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, handle }));
+}
+
+function retryDelay(failures: number): number {
+  return Math.min(minDelay * 2 ** failures, maxDelay) * (0.5 + Math.random() / 2);
+}
+
+/** Parses a numeric label. Like the cluster, it ignores a malformed one. */
+function numberOf(label: string | undefined): number | null {
+  return label && Number.isFinite(Number(label)) ? Number(label) : null;
+}
+
+/** Reports whether a message arrived before a wake time. Both times are on the cluster's clock. */
+function precedes(message: Message, wake: number): boolean {
+  return Date.parse(message.sent_at) < wake;
+}
+
+/**
+ * A handle to a claimed due agent. It returns the state and the messages that came with the claim,
+ * without another request.
+ */
+class DueAgent extends Owned {
+  unread: Message[];
+  readonly #grant: Grant;
+
+  constructor(db: Hawser, grant: Grant) {
+    super(db, grant.hold);
+    this.unread = grant.messages;
+    this.#grant = grant;
+  }
+
+  /** The oldest known message that is not an answer. */
+  get firstUnread(): Message | undefined {
+    return this.unread.find(({ labels }) => !(answers in labels));
+  }
+
+  /** Reads the inbox up to its oldest message that is not an answer. */
+  async readFirst(): Promise<void> {
+    while (!this.firstUnread) {
+      const page = await this.inbox(this.unread.at(-1)?.number ?? 0, 0);
+      if (page.length === 0) return;
+      this.unread = [...this.unread, ...page];
+    }
+  }
+
+  override async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
+    const { state, version, hold } = this.#grant;
+    const isGranted = state && this.head === version.version && options.version === undefined && !options.labels;
+    if (!isGranted || hex(await sha256(state)) !== version.sha256) return super.read(options);
+    this.setBase(this.head, hold.seen, state);
+    return { data: state, type: version.content_type };
+  }
+
+  override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
+    this.check();
+    const known = this.unread.filter(({ number }) => number > after);
+    return known.length > 0 ? known : super.inbox(after, ms, signal);
+  }
+
+  override async write(saving: Saving, overwrite = false): Promise<Version> {
+    const version = await super.write(saving, overwrite);
+    this.unread = this.unread.filter(({ number }) => !saving.consume?.includes(number));
+    return version;
+  }
+}
+
+/** Runs steps under one claim from the queue. */
+class DueRunner<S> extends Runner<S> {
+  readonly #own: DueAgent;
+  readonly #grant: Grant;
+  readonly #step: ServeStep<S>;
+  readonly #kept: Record<string, string>;
+  #wake: number | null;
+  #isUnfinished: boolean;
+  #retries: number;
+  readonly #beginAsking: () => () => void;
+  /** The last wake time that a step has handled under this claim. */
+  #handled = Number.NEGATIVE_INFINITY;
+  /** No message that `unread` lacks is older than this time. */
+  #readUntil: number;
+
+  constructor(own: DueAgent, grant: Grant, step: ServeStep<S>, options: RunOptions<S>, beginAsking: () => () => void) {
+    super(own, () => {}, options);
+    const { labels } = grant.version;
+    this.#own = own;
+    this.#grant = grant;
+    this.#step = step;
+    this.#kept = Object.fromEntries(Object.entries(labels).filter(([name]) => keptLabels.includes(name)));
+    this.#wake = numberOf(labels[unfinishedLabel] ?? labels[wakeLabel]);
+    this.#isUnfinished = unfinishedLabel in labels;
+    this.#retries = Math.max(numberOf(labels[retriesLabel]) ?? 0, 0);
+    this.#beginAsking = beginAsking;
+    // Such a grant shows that the inbox was empty after the wake time.
+    const isEmpty = grant.reason === "wake" && !(grant.failures || grant.hasMoreMessages || this.#isUnfinished);
+    this.#readUntil = (isEmpty ? this.#wake : null) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Runs steps while the agent has work, and returns the ms to postpone the agent. It returns at
+   * the loss of the claim, because a step that hangs may never end.
+   */
+  async serve(): Promise<number | undefined> {
+    const own = this.#own;
+    const { reason, failures } = this.#grant;
+    // Postpone an agent whose claims keep expiring, so that a step that hangs or crashes does not
+    // stay at the front of the queue.
+    if (reason === "expired" && failures > 1) return retryDelay(failures - 2);
+    this.onHold(own.hold);
+    logLoss(own, this.warn);
+    try {
+      return await unlessAborted(
+        this.monitor.running(() => this.#work()),
+        own.signal,
+      );
+    } catch (error) {
+      if (own.signal.aborted) return undefined;
+      const delay = Math.max(retryDelay(failures + this.#retries), retryAfterMs(error));
+      const text = error instanceof Error && !isTransient(error) ? (error.stack ?? error) : error;
+      this.warn(`will retry in ${(delay / 1000).toFixed(1)} s: ${scrub(String(text))}`);
+      return delay;
+    }
+  }
+
+  async #work(): Promise<number | undefined> {
+    const own = this.#own;
+    const { reason, version, hasMoreMessages, clock } = this.#grant;
+    if (reason === "expired") await logTakeover(own, this.warn);
+    own.hold.progress(this.options.stepLimit); // stepLimit also covers the program's `check` of the restored state
+    this.saved = await this.restore(own, version);
+    own.hold.progress();
+    if (hasMoreMessages) own.unread = await own.inbox(0, 0);
+    for (const end = clock() + timeSlice; !this.options.signal?.aborted && clock() < end; ) {
+      const woke = await this.#isWakeNext();
+      const first = this.#firstMessage()?.number ?? 0;
+      if (!(woke || first || this.#isUnfinished)) return this.#dropAnswers();
+      if ((await this.#takeTurn(woke, woke || this.#isUnfinished ? 0 : first)) === done) break;
+      if (this.#retries === 0) continue;
+      this.warn(`the step did not receive message ${first}, and will run again later`);
+      return Math.min(retryDelay(this.#retries - 1), (this.#wake ?? Number.POSITIVE_INFINITY) - clock());
+    }
+    return undefined;
+  }
+
+  #firstMessage(): Message | undefined {
+    return this.#kept[listenLabel] === "false" ? undefined : this.#own.firstUnread;
+  }
+
+  /** Reports whether the next step handles the wake time: it has come, and no message has arrived before it. */
+  async #isWakeNext(): Promise<boolean> {
+    const wake = this.#wake;
+    let first = this.#firstMessage();
+    if (wake === null || (this.#isUnfinished && unfinishedMessageLabel in this.#grant.version.labels)) return false;
+    if (wake > this.#grant.clock() && (!first || precedes(first, wake))) return false;
+    if (this.#retries > 0) return true; // the step for the wake time is unfinished, or the last step has left its message unread
+    if (!first && wake > this.#readUntil && this.#kept[listenLabel] !== "false") {
+      await this.#own.readFirst();
+      first = this.#firstMessage();
+      if (!first) this.#readUntil = wake;
+    }
+    return !first || (wake > this.#handled && !precedes(first, wake)); // a wake time that never advances yields
+  }
+
+  /**
+   * Runs and saves a step. `cause` is the number of the message that was the step's only cause, or
+   * 0.
+   */
+  async #takeTurn(woke: boolean, cause: number): Promise<Done | undefined> {
+    const own = this.#own;
+    let wake = woke ? null : this.#wake;
+    if (woke) this.#handled = this.#wake ?? this.#handled;
+    // With a test clock, `sleepFor` reads the node's time, and the save uses this corrected wake time.
+    let correctedWake: Promise<number> | undefined;
+    // Saves in the middle of a step, and keeps the agent due. The save may consume the message that
+    // caused the step, and the step must still be repeated if it then fails.
+    const saveUnfinished = async (turn: Turn<S>) => {
+      if (correctedWake) wake = await correctedWake;
+      const pending = wake ?? (woke ? this.#wake : null);
+      const labels = { [unfinishedLabel]: String(pending ?? "none"), ...(!woke && { [unfinishedMessageLabel]: "true" }) };
+      return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
+    };
+    const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
+    turn.questions.beginWait = this.#beginAsking;
+    const receive = turn.receive.bind(turn);
+    const served: ServeTurn<S> = Object.assign(turn, {
+      woke,
+      receive: async ({ timeout = 0, ...options }: ReceiveOptions = {}) => {
+        if (turn.consumed.length >= maxConsumed) return undefined;
+        const message = await receive({ ...options, timeout });
+        if (timeout || !message || wake === null || wake !== this.#wake || wake <= this.#handled || precedes(message, wake))
+          return message;
+        turn.consumed.splice(turn.consumed.indexOf(message), 1);
+        own.rewindInbox(message.number - 1);
+        return undefined;
+      },
+      sleepUntil: (time: Date | number | null) => {
+        wake = time === null ? null : millis(time);
+        correctedWake = undefined;
+      },
+      sleepFor: (ms: number) => {
+        served.sleepUntil(this.#grant.clock() + millis(ms));
+        correctedWake = this.#grant.readTestClock?.().then((time) => millis(time + millis(ms)));
+      },
+    });
+    let isLast: boolean;
+    try {
+      isLast = (await this.monitor.detector.stepping(false, () => this.#step(served))) === done;
+    } catch (error) {
+      await turn.output.reset();
+      throw error;
+    } finally {
+      turn.hasFailed = true; // an effect that the step has left running must not set a deadline
+      own.hold.progress();
+      own.rewindInbox();
+    }
+    await turn.output.close();
+    if (correctedWake) wake = await correctedWake;
+    const isIgnored = cause > 0 && cause === own.firstUnread?.number && !turn.consumed.some(({ number }) => number === cause);
+    const retries = isIgnored ? this.#retries + 1 : 0;
+    await this.save(own, turn, { ...this.#labels(wake, retries), ...(isLast && { [finished]: "true" }) });
+    [this.#wake, this.#isUnfinished, this.#retries] = [wake, false, retries];
+    return isLast ? done : undefined;
+  }
+
+  #labels(wake: number | null, retries: number): Record<string, string> {
+    return {
+      ...this.#kept,
+      ...(wake !== null && { [wakeLabel]: String(wake) }),
+      ...(retries > 0 && { [retriesLabel]: String(retries) }),
+    };
+  }
+
+  /**
+   * Consumes answers that arrived after their question timed out. No step receives them, so they
+   * would keep the agent due.
+   */
+  async #dropAnswers(): Promise<undefined> {
+    const consume = this.#own.unread.flatMap(({ number, labels }) => (answers in labels ? [number] : [])).slice(0, maxConsumed);
+    if (consume.length > 0)
+      await this.write(this.#own, { ...this.saved, labels: this.#labels(this.#wake, 0), consume, send: [] });
+    return undefined;
+  }
+
+  protected override backOff(error: unknown): Promise<void> {
+    throw error; // wait for the retry in the cluster's queue, so that another agent can run here meanwhile
+  }
+}

@@ -1,0 +1,432 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Voted transactions: starting one, and taking part in one from `run`.
+
+import { type Bytes, fromBase64, random } from "../base/bytes.js";
+import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { scrub } from "../base/scrub.js";
+import { isTransient } from "../base/transient.js";
+import { type AgentInfo, labelHeader, lastSave } from "../base/version.js";
+import type { Hawser } from "../client/client.js";
+import { decode, decodeJson, type Encoded, encode, isSame } from "../codec/state.js";
+import type { UnknownFields } from "../codec/unknown.js";
+import { longPoll } from "../leases/lease.js";
+import type { Owned } from "../store/agent.js";
+import { partOf } from "../store/message.js";
+import { unlessAborted } from "../tasks/calls.js";
+import { sleep } from "../transport/http.js";
+
+const maxTimeout = 600_000;
+const slack = 5000;
+const inStep = "it is in the middle of a step"; // prefix of the reason with which a busy Go agent votes no
+const maxReason = 256; // max bytes of the reason for a no vote
+const minPollInterval = 5; // ms between the first polls for a decision
+const maxPollInterval = 250;
+
+/** A transaction's request to one agent. */
+export interface TxnRequest {
+  /** The id of the transaction. */
+  id: string;
+  /** The payload that the initiator sent to this agent. */
+  payload: Uint8Array;
+  /** Parses the payload as JSON. */
+  json<T = unknown>(): T;
+}
+
+/** Thrown by `prepare` to abort a transaction. The initiator receives the message. */
+export class VoteNo extends Error {}
+
+/** Options for `Hawser.transact`. */
+export interface TransactOptions {
+  /** The time in ms after which a missing vote aborts the transaction. Default: 10,000. */
+  timeout?: number;
+}
+
+type Txn = { txn: string; state: string; participants: { agent: string; vote: string; reason?: string; version?: number }[] };
+type VoteRequests = { turn?: Txn; payload?: string; payload_base64?: string; head: number; decided: Txn[] };
+
+/** Begins a transaction and waits for its decision. */
+export async function transact(
+  db: Hawser,
+  payloads: object,
+  { timeout = 10_000 }: TransactOptions,
+): Promise<Record<string, number>> {
+  if (!(timeout > 0 && timeout <= maxTimeout))
+    throw invalid(`the transaction timeout must be between 1 and ${maxTimeout} ms, not ${timeout}`);
+  const participants = Object.entries(payloads).map(([name, payload]) => ({
+    agent: db.nameOf(name),
+    ...partOf(encode(payload).data),
+  }));
+  const { machine_time } = (await db.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
+    machine_time: string;
+  };
+  const id = random(16);
+  const body = JSON.stringify({ id, deadline: new Date(Date.parse(machine_time) + timeout), participants });
+  try {
+    // A retry at another node joins the same transaction, because it sends the same id. The timeout
+    // per attempt is chosen so that no retry starts just as the transaction's deadline passes.
+    const decided = (
+      await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
+    ).json() as Txn;
+    return Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
+  } catch (error) {
+    if (!(error instanceof HawserError)) throw error;
+    const { code, detail } = error;
+    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // the agent may not have started yet
+    if (code === "txn_aborted") throw await aborted(db, id, detail);
+    if (error.retry === "never" && code !== "request_expired") throw error;
+    const unknown = `transaction ${id} may have committed; check the states of its agents: ${detail}`;
+    throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
+  }
+}
+
+/**
+ * Returns the error for an aborted transaction. It is transient unless a participant rejected the
+ * transaction.
+ */
+async function aborted(db: Hawser, id: string, detail: string): Promise<HawserError> {
+  const txn = await show(db, id).catch(() => undefined);
+  const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
+  if (against)
+    return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
+  const hint =
+    "An owner votes only if it runs with prepare. It votes between steps, and in turn.wait, turn.receive and turn.transact";
+  return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
+}
+
+/** Returns a transaction, or `undefined` if the cluster no longer has it. */
+async function show(db: Hawser, id: string): Promise<Txn | undefined> {
+  try {
+    return (await db.call("GET", `transactions/${id}`)).json() as Txn;
+  } catch (error) {
+    if (hasCode(error, "not_found")) return undefined;
+    throw error;
+  }
+}
+
+/** The functions and settings of `Hawser.run` that a `Voter` needs. */
+export interface Voting {
+  /**
+   * Calls the program's `prepare` function on a state, and returns the state that the transaction
+   * would commit.
+   */
+  change(state: Encoded, request: TxnRequest): Promise<Encoded>;
+  decode(state: Encoded): unknown;
+  /** Tracks the unknown fields of the step's state, if the agent has any. */
+  unknown: UnknownFields | undefined;
+  log(message: string): void;
+  schema: string | undefined;
+}
+
+/**
+ * Votes in transactions on behalf of an agent, for the duration of one claim.
+ *
+ * Transactions may change the agent's state only between calls of `open` and `resume`. At all other
+ * times the state belongs to the running step. The voter works on two encoded states: the last
+ * saved state, and a copy of the waiting step's state. A vote contains none of the step's unsaved
+ * changes, so those changes are still saved atomically with the step's messages.
+ */
+export class Voter {
+  /** The state of the newest version. */
+  saved: Encoded;
+  readonly #own: Owned;
+  readonly #run: Voting;
+  /** The waiting step's state, with the changes of transactions applied. */
+  #unsaved: Encoded;
+  /** The step's state at the start of its wait. */
+  #before: Encoded | undefined;
+  /**
+   * Whether the step may combine the result of its current wait with state that it read before the
+   * wait, as in `turn.state.n += await turn.wait(f)`.
+   */
+  #isOperand = false;
+  /**
+   * The state before and after a transaction changed it during a step's wait. It is used to detect
+   * that the step overwrites the change. It is set only if `#isOperand` was true, and is cleared
+   * when the step reads the state.
+   */
+  #unread: [Encoded, Encoded] | undefined;
+  #isOpen = false;
+  /** Whether a transaction is using the agent's state, or is waiting for the step to allow that. */
+  #isWanted = false;
+  #failure: unknown;
+  #waiting: (() => void)[] = [];
+
+  constructor(own: Owned, saved: Encoded, run: Voting) {
+    this.#own = own;
+    this.#run = run;
+    this.saved = this.#unsaved = saved;
+    void this.#voteLoop();
+  }
+
+  /**
+   * Lets transactions change the agent's state while a step waits. `state` is the step's current
+   * state.
+   */
+  open(state: unknown, isOperand = false): void {
+    if (!this.#before) this.#before = this.#unsaved = this.#encode(state);
+    this.#isOperand = isOperand;
+    this.#isOpen = true;
+    this.#notify();
+  }
+
+  /** Encodes the step's state, with its unknown fields. */
+  #encode(state: unknown): Encoded {
+    return this.#run.unknown?.add(encode(state), state) ?? encode(state);
+  }
+
+  /** Waits for the pending transaction, and then blocks further ones. */
+  async #close(): Promise<void> {
+    await this.#await(() => {
+      if (!this.#isWanted) this.#isOpen = false;
+      return !this.#isOpen;
+    });
+  }
+
+  /**
+   * Stops accepting transactions, and applies the changes of the committed transactions to the
+   * step's state.
+   */
+  async resume(step: { state: unknown }): Promise<void> {
+    do await this.#close();
+    while (this.#isOpen); // repeat if a concurrent wait of the same step has allowed transactions again
+    const { state } = step;
+    if (this.#before && !isSame(this.#unsaved, this.#before)) {
+      const detail = "the step and a transaction both changed the state while the step was waiting";
+      // A step cannot ignore this conflict. If the step catches the error, the check throws again
+      // before the next save.
+      if (!isSame(this.#encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
+      step.state = patch(state, this.#run.decode(this.#unsaved));
+      this.#run.unknown?.find(this.#unsaved, step.state);
+      if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
+    }
+    this.#before = undefined;
+  }
+
+  /**
+   * Throws if the step has overwritten a value that a transaction changed, without reading the new
+   * value. An example is `turn.state.n += await turn.wait(f)`.
+   */
+  read(state: unknown): void {
+    if (!this.#unread) return;
+    const [before, after, now] = [...this.#unread, encode(state)].map(({ data, type }) => decode(data, type));
+    if (overwrites(before, after, now)) throw overwritten();
+    this.#unread = undefined;
+  }
+
+  /**
+   * Throws if the step replaces the state without having read it since a transaction changed it. An
+   * example is `turn.state += await turn.wait(f)`.
+   */
+  assign(): void {
+    if (this.#unread) throw overwritten();
+  }
+
+  /** Allows transactions while no step runs, and returns the saved state. */
+  async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
+    await this.#close();
+    this.#unread = undefined;
+    this.#before = this.#unsaved = this.saved;
+    this.open(undefined);
+    await rest();
+    await this.#close();
+    this.#before = undefined;
+    return this.saved;
+  }
+
+  /** Waits until a transaction has made the next version. */
+  async change(): Promise<void> {
+    const { head, stop } = this.#own;
+    await this.#await(() => this.#own.head !== head, stop);
+  }
+
+  async #await(condition: () => boolean, signal = this.#own.signal): Promise<void> {
+    for (;;) {
+      if (this.#failure) throw this.#failure;
+      this.#own.check();
+      if (condition()) return;
+      await unlessAborted(new Promise<void>((resolve) => this.#waiting.push(resolve)), signal);
+    }
+  }
+
+  #notify(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  /** Votes until the claim ends. */
+  async #voteLoop(): Promise<void> {
+    const own = this.#own;
+    while (!own.signal.aborted && !this.#failure) {
+      try {
+        if ((await this.#pollRequests(longPoll)).turn) await this.#takeTurn();
+      } catch (error) {
+        if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
+        else if (!isTransient(error)) this.#failure = error;
+        else {
+          this.#run.log(`will retry voting shortly: ${scrub(String(error))}`);
+          await sleep(maxPollInterval);
+        }
+      }
+      this.#isWanted = false;
+      this.#notify();
+    }
+  }
+
+  /**
+   * Returns the agent's pending vote request, and acknowledges decided transactions, such as an
+   * earlier owner's.
+   */
+  async #pollRequests(wait: number): Promise<VoteRequests> {
+    const { db, name, signal } = this.#own;
+    const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as VoteRequests;
+    for (const { txn, state } of duties.decided) {
+      const call = { query: { txn, committed: String(state === "COMMITTED") }, headers: this.#own.fence() };
+      await db.call("DELETE", `votes/${name}`, call).catch((error) => hasCode(error, "not_found") || Promise.reject(error));
+    }
+    return duties;
+  }
+
+  /**
+   * Waits until the step allows transactions, and then votes. The step cannot use the state again
+   * until the transaction is decided.
+   */
+  async #takeTurn(): Promise<void> {
+    this.#isWanted = true;
+    await this.#await(() => this.#isOpen);
+    const { turn, head, payload: text, payload_base64 = "" } = await this.#pollRequests(0); // ask again, because the transaction may have ended while the step was running
+    if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
+    if (!turn) return;
+    const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
+    await this.#vote({ id: turn.txn, payload, json: <T>() => decodeJson(payload) as T });
+  }
+
+  async #vote(request: TxnRequest): Promise<void> {
+    let saved: Encoded;
+    let unsaved: Encoded;
+    try {
+      saved = await this.#run.change(this.saved, request);
+      unsaved = isSame(this.#unsaved, this.saved) ? saved : await this.#run.change(this.#unsaved, request);
+    } catch (error) {
+      const isNo = error instanceof VoteNo;
+      if (!isNo && isTransient(error)) throw error;
+      if (!isNo) this.#run.log(`voting no because prepare failed: ${scrub(String(error))}`);
+      const reason = isNo ? error.message : `prepare failed with ${(error as Error)?.name}`;
+      return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
+    }
+    await this.#voteYes(request.id, saved);
+    if (await this.#settle(request.id)) [this.saved, this.#unsaved] = [saved, unsaved];
+  }
+
+  async #voteYes(txn: string, { data, type }: Encoded): Promise<void> {
+    const [own, { schema }] = [this.#own, this.#run];
+    const { if_match, seen } = own.condition();
+    const headers = {
+      ...{ "Content-Type": type, "Hawser-Instance": own.db.instance, "Idempotency-Key": random(16), "If-Match": `"${if_match}"` },
+      ...(seen && { "Hawser-Seen": seen }),
+      ...(schema && { "Hawser-Schema": schema }),
+    };
+    try {
+      await this.#cast("PUT", txn, { ...headers, ...labelHeader({ [lastSave]: String(own.lastSave) }) }, data);
+    } catch (error) {
+      if (!hasCode(error, "invalid")) throw error;
+      await this.#cast("PUT", txn, headers, data); // retry without the label, which a node of an earlier release rejects
+    }
+  }
+
+  /** Sends a vote, and retries until a node accepts it or rejects it as too late. */
+  async #cast(method: string, txn: string, headers: Record<string, string>, body: Bytes | string): Promise<void> {
+    const own = this.#own;
+    const write = method === "PUT";
+    for (;;) {
+      try {
+        await own.db.call(method, `votes/${own.name}`, { query: { txn }, headers: { ...headers, ...own.fence() }, body, write });
+        return;
+      } catch (error) {
+        if (hasCode(error, "conflict", "refused", "not_found", "request_mismatch", "request_expired")) return;
+        if (!isTransient(error) && !hasCode(error, "txn_locked", "storage_full")) throw error;
+        if (write && hasCode(error, "outcome_unknown")) headers["Hawser-Attempt"] = "2";
+        await sleep(maxPollInterval, own.signal);
+      }
+    }
+  }
+
+  /**
+   * Waits for the transaction's decision. After a commit, it bases the agent's next save on the
+   * committed version, and returns true.
+   */
+  async #settle(txn: string): Promise<boolean> {
+    const own = this.#own;
+    for (let pause = minPollInterval; ; pause = Math.min(2 * pause, maxPollInterval)) {
+      await sleep(pause, own.signal);
+      try {
+        if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
+        const answer = await own.db.call("GET", `agents/${own.name}`);
+        const { version } = answer.json() as AgentInfo;
+        const head = version?.version ?? 0; // not the field `head`, which after an undelete is the delete's version number
+        if (head === own.head) return false;
+        if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
+        own.byTxn = [head, own.lastSave];
+        own.setBase(head, answer.headers.get("Hawser-Seen"));
+        return true;
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+      }
+    }
+  }
+}
+
+/**
+ * Returns the reason for giving up a claim when a previous owner's transaction has created a newer
+ * version of the agent.
+ */
+export const overtaken = (version?: number) => `version ${version}, which a previous owner voted for, must be loaded first`;
+
+/** Truncates a reason and removes control characters, so that a node accepts it. */
+function reasonOf(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text.toWellFormed(), new Uint8Array(maxReason));
+  return (
+    text
+      .toWellFormed()
+      .slice(0, read)
+      .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, " ")
+      .trim() || "for no reason given"
+  );
+}
+
+/**
+ * Returns a value equal to `next` that reuses the arrays and objects of `old`. A waiting step may
+ * hold a reference to them, as in `turn.state.log.push(await turn.receive())`.
+ */
+function patch(old: unknown, next: unknown): unknown {
+  if (Array.isArray(old) && Array.isArray(next)) {
+    for (const [i, item] of next.entries()) if (i >= old.length || !isSame(encode(old[i]), encode(item))) old[i] = item;
+    old.length = next.length;
+    return old;
+  }
+  if (!isRecord(old) || !isRecord(next) || Object.isFrozen(old)) return next;
+  for (const key of Object.keys(old)) if (!Object.hasOwn(next, key)) delete old[key];
+  for (const [key, item] of Object.entries(next)) {
+    const value = Object.hasOwn(old, key) ? patch(old[key], item) : item;
+    Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // unlike an assignment, this works for "__proto__" too
+  }
+  return old;
+}
+
+/**
+ * Reports whether the step has overwritten a number or string that a transaction changed. Arrays
+ * are changed in place.
+ */
+function overwrites(before: unknown, after: unknown, now: unknown): boolean {
+  if (!(isRecord(before) && isRecord(after) && isRecord(now)))
+    return typeof after !== "object" && before !== after && after !== now;
+  return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
+}
+
+function overwritten(): HawserError {
+  const detail = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement";
+  return new HawserError({ code: "conflict", retry: "backoff", detail });
+}
+
+const isRecord = (value: unknown): value is Record<string, unknown> =>
+  Object.prototype.toString.call(value) === "[object Object]";

@@ -1,0 +1,64 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Logs why an agent moved to another process, in both processes.
+
+import type { HawserError } from "../base/errors.js";
+import type { Owned } from "../store/agent.js";
+import { hang } from "./hang.js";
+import { releasedReason } from "./lease.js";
+
+/** The timeout of each lookup, in ms. Logging must not delay the agent. */
+const timeout = 2000;
+/**
+ * The period in ms before an owner's last renewal that is searched for a problem that explains why
+ * the renewals stopped.
+ */
+const lookback = 10_000;
+
+/** An entry of the cluster's history. */
+interface Moment {
+  kind: string;
+  text: string;
+  time: string;
+  since?: string;
+  instance?: string;
+  reason?: string;
+}
+
+/**
+ * Logs the loss of a claim as soon as it happens, because a step that hangs never notices the loss.
+ */
+export function logLoss({ hold, signal }: Owned, log: (message: string) => void): void {
+  signal.addEventListener("abort", () => {
+    const { detail } = signal.reason as HawserError;
+    const problem = detail.includes("no progress") ? "" : hang(hold.detector.silence);
+    if (!detail.endsWith(releasedReason)) log(problem ? `${detail}; ${problem}` : detail);
+  });
+}
+
+/** Logs why the previous owner lost the agent, unless that owner released it. */
+export async function logTakeover({ db, hold, name, stop }: Owned, log: (message: string) => void): Promise<void> {
+  if (hold.epoch <= 1 || !hold.lease) return;
+  const history = async (since: string | undefined, until?: string) => {
+    const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });
+    return (answer.json() as { moments: Moment[] }).moments;
+  };
+  const firstOwnerChange = async (since: string | undefined, until?: string) =>
+    (await history(since, until)).find(({ kind }) => kind === "CLAIM_LOST" || kind === "TAKEN_OVER");
+  /** Returns a clause with the problem that an owner reported before its lease expired, or "". */
+  const lastProblem = async (loss: Moment) => {
+    if (loss.reason !== "expired" || !loss.since) return "";
+    const moments = await history(new Date(Date.parse(loss.since) - lookback).toISOString(), loss.time).catch(() => []);
+    const last = moments.findLast(({ kind, instance }) => ["UNHEALTHY", "HEALTHY"].includes(kind) && instance === loss.instance);
+    return last?.kind === "UNHEALTHY" ? `; before that, ${last.text}` : "";
+  };
+  try {
+    const claim = await db.call("GET", `claims/${name}`, { timeout, signal: stop });
+    for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
+      let moment = await firstOwnerChange(since);
+      if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // the previous owner lost its claim earlier, so look up that loss
+      if (moment) log(`this process is taking over: ${moment.text}${await lastProblem(moment)}`);
+    }
+  } catch {} // ignore errors, because the log message is optional
+}

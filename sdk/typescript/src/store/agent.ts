@@ -1,0 +1,579 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import { answers } from "../agents/question.js";
+import { base64, hex, random, sha256 } from "../base/bytes.js";
+import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
+import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Version } from "../base/version.js";
+import { type Wake, wakeLabels } from "../base/wake.js";
+import type { Hawser } from "../client/client.js";
+import { deltaType } from "../codec/delta.js";
+import type { IfChanged } from "../codec/recorded.js";
+import { SaveCache } from "../codec/save-cache.js";
+import { decode, type Encoded, encode, json } from "../codec/state.js";
+import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
+import { type Answer, type Call, timeFor } from "../transport/http.js";
+import { inEffect } from "../workers/health.js";
+import { type Saving, type Sending, saveAll } from "./batch.js";
+import {
+  type AnyEffectOptions,
+  type EffectOptions,
+  type ParsedEffectOptions,
+  type Resolution,
+  resolutionOf,
+  runOnce,
+} from "./effect.js";
+import { Message } from "./message.js";
+import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
+
+// A save searches the previous state for matching bytes to build a delta only if the state has at
+// least this many bytes and the node is remote. The JSON encoder finds some deltas without a
+// search, and those are sent to local nodes too.
+const minDelta = 64 << 10;
+const maxDelta = 16 << 20; // max bytes of a state that a save searches to build a delta
+
+/** Options for `Agent.save`. */
+export interface SaveOptions {
+  /** Labels by which `load` and `versions` can find the version. */
+  labels?: Record<string, string>;
+  /** Identifies the format of the state, for later readers. */
+  schema?: string;
+  /** The content type of a binary state. Default: `application/octet-stream`. */
+  contentType?: string;
+  /** Saves even if another writer has saved since the last load. */
+  overwrite?: boolean;
+  /** Messages to remove from the agent's inbox atomically with the save. */
+  consume?: Iterable<Message>;
+  /** Messages to send atomically with the save, as pairs of recipient and payload. */
+  send?: Iterable<readonly [agent: string, payload: unknown]>;
+  /** The time at which `Hawser.serve` runs a step of the agent. A later save replaces or removes it. */
+  wake?: Wake;
+}
+
+/** Options for `Agent.load`. */
+export interface LoadOptions<T> {
+  /** The number of an older version to load instead of the newest one. */
+  version?: number;
+  /** Selects the newest version that has all of these labels. */
+  labels?: Record<string, string>;
+  /** The value to return if the agent does not exist. */
+  default?: T;
+}
+
+/** Options for waiting for a message. */
+export interface ReceiveOptions {
+  /** The maximum wait in ms. Default: no limit. */
+  timeout?: number;
+  /** Cancels the wait. */
+  signal?: AbortSignal;
+}
+
+/**
+ * A handle to an agent. Each save is conditional on the version that the handle last loaded or
+ * saved, so a new handle can only create the agent. If another handle has saved in between, the
+ * save fails with the code `conflict`.
+ */
+export class Agent {
+  /** The name of the agent. */
+  readonly name: string;
+  /** @internal */
+  readonly db: Hawser;
+  /** @internal Extra time in ms that a node may take to restore the state. */
+  loadTime = 0;
+  /** @internal */
+  readonly cache = new SaveCache();
+  #head = 0;
+  #seen: string | undefined;
+  /** A save whose response was lost. The next save finds out whether it was applied. */
+  #lostSave: { parent: number; sha256: string; what: string } | undefined;
+  /** The number of the last message that receive has returned. */
+  #taken = 0;
+
+  /** @internal */
+  constructor(db: Hawser, name: string) {
+    if (typeof name !== "string") throw new TypeError(`the agent name must be a string, not ${name}`);
+    this.db = db;
+    this.name = db.nameOf(name);
+  }
+
+  /** The version that the next save is based on, or 0 for none. */
+  get head(): number {
+    return this.#head;
+  }
+
+  /** @internal Returns the fencing header, if this process owns the agent. */
+  fence(): Record<string, string> {
+    const fence = this.db.given(this.name);
+    return fence ? { "Hawser-Fence": fence } : {};
+  }
+
+  /** @internal Returns the precondition and the fencing token for a batch save. */
+  condition(): { if_match: number; seen: string | undefined; fence: string | undefined } {
+    return { if_match: this.#head, seen: this.#seen, fence: this.fence()["Hawser-Fence"] };
+  }
+
+  /** @internal Sets the version that the next save is based on. */
+  setBase(head: number, seen?: string | null, state?: Encoded["data"]): void {
+    this.cache.keep(state, this.#maySearch(state?.length ?? 0));
+    this.#head = head;
+    this.#seen = seen ?? undefined;
+    this.#lostSave = undefined;
+  }
+
+  /** Reports whether searching for a delta against a state of `size` bytes is worth its CPU time. */
+  #maySearch(size: number): boolean {
+    return this.db.sendsDeltas && size >= minDelta && size <= maxDelta;
+  }
+
+  /**
+   * Saves a state as the next version. Values are stored as JSON, and bytes unchanged. Messages are
+   * consumed and sent atomically with the save.
+   */
+  async save(state: unknown, options: SaveOptions = {}): Promise<Version> {
+    const { schema, contentType, overwrite, consume = [], send = [], wake } = options;
+    const labels = wake ? { ...options.labels, ...wakeLabels(this.name, wake) } : options.labels;
+    const encoded = this.cache.encode(state);
+    if (contentType) encoded.type = contentType;
+    const messages = {
+      consume: Array.from(consume, (message) => message.number),
+      send: Array.from(send, ([to, payload]): Sending => [to, encode(payload).data]),
+    };
+    return this.write({ ...encoded, labels, schema, ...messages }, overwrite);
+  }
+
+  /** @internal Saves an encoded state. */
+  async write(saving: Saving, overwrite = false): Promise<Version> {
+    const { data, type, labels, schema, consume = [], send = [] } = saving;
+    const hasMessages = consume.length + send.length > 0;
+    if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
+    const digest = await this.cache.sha256(data);
+    const headers: Record<string, string> = {
+      "Content-Type": type,
+      "Repr-Digest": digestHeader(digest),
+      ...labelHeader(labels),
+      ...(schema && { "Hawser-Schema": schema }),
+    };
+    const what = () => JSON.stringify([labels, schema, consume, send.map(([to, payload]) => [to, base64(payload)])]);
+    for (;;) {
+      try {
+        if (hasMessages) return (await saveAll(this.db, [[this, saving]]))[0] as Version;
+        return this.#recordVersion(await this.#put(data, headers, overwrite), data);
+      } catch (error) {
+        const parent = this.#head;
+        if (hasCode(error, "outcome_unknown")) this.#lostSave = { parent, sha256: hex(digest), what: what() };
+        if (!hasCode(error, "conflict")) throw error;
+        const lost = this.#lostSave;
+        this.#lostSave = undefined;
+        const found = error.version;
+        const isOwn =
+          found && found.parent === lost?.parent && found.sha256 === lost.sha256 && found.instance === this.db.instance;
+        if (isOwn) {
+          this.#head = found.version;
+          this.cache.clear();
+          if (found.sha256 === hex(digest) && lost.what === what()) return found;
+        } else if (!overwrite) throw error; // with overwrite, retry: another writer has just created the agent
+      }
+    }
+  }
+
+  /** Sends a state, in full or as a delta against the previous state. */
+  async #put(data: Encoded["data"], headers: Record<string, string>, overwrite: boolean): Promise<Answer> {
+    if (overwrite) return this.#change("PUT", "state", data, headers, await this.#latest());
+    const condition = this.#condition();
+    const baseSize = this.cache.base?.length ?? 0;
+    const delta = this.cache.delta(data, this.#maySearch(baseSize));
+    if (!delta) return this.#change("PUT", "state", data, headers, condition);
+    const key = { "Idempotency-Key": random(16) };
+    const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
+    try {
+      // Allow time for the full size of both states. Even for a short delta, the node restores the
+      // base state and rebuilds the whole new state.
+      return await this.#change(
+        "PUT",
+        "state",
+        delta,
+        { ...headers, ...types, ...key },
+        condition,
+        timeFor(baseSize + data.length),
+      );
+    } catch (error) {
+      if (!hasCode(error, "keyframe_needed")) throw error;
+    }
+    return this.#change("PUT", "state", data, { ...headers, ...key, "Hawser-Attempt": "2" }, condition);
+  }
+
+  /** Returns the precondition headers of a write. They also let the node recognize a retry. */
+  #condition(): Record<string, string> {
+    const condition = this.#head === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${this.#head}"` };
+    return { ...condition, ...(this.#seen && { "Hawser-Seen": this.#seen }) };
+  }
+
+  /** Returns the headers for a write on top of the newest version, whichever that is. */
+  async #latest(): Promise<Record<string, string>> {
+    try {
+      const answer = await this.db.call("GET", `agents/${this.name}`);
+      return { "Hawser-Seen": answer.headers.get("Hawser-Seen") ?? "" };
+    } catch (error) {
+      if (!hasCode(error, "not_found")) throw error;
+      return { "If-None-Match": "*" };
+    }
+  }
+
+  async #change(
+    method: string,
+    route: string,
+    body: Call["body"] | undefined,
+    headers: Record<string, string>,
+    condition: Record<string, string>,
+    wait = 0,
+  ): Promise<Answer> {
+    const all: Record<string, string> = { ...headers, ...condition, ...this.fence() };
+    all["Idempotency-Key"] ??= random(16);
+    if (method !== "DELETE") all["Hawser-Instance"] = this.db.instance;
+    return this.db.call(method, `${route}/${this.name}`, {
+      headers: all,
+      write: true,
+      wait,
+      ...(body !== undefined && { body }),
+    });
+  }
+
+  #recordVersion(answer: Answer, state?: Encoded["data"]): Version {
+    const version = answer.json() as Version;
+    this.setBase(version.version, answer.headers.get("Hawser-Seen"), state);
+    return version;
+  }
+
+  /**
+   * Returns the newest state, and bases the next save on it. `version` and `labels` select an older
+   * state, and do not change the handle.
+   */
+  async load<T = unknown>(options: LoadOptions<T> = {}): Promise<T> {
+    try {
+      const { data, type } = await this.read(options);
+      return decode(data, type) as T;
+    } catch (error) {
+      if (options.default === undefined || !hasCode(error, "not_found")) throw error;
+      return options.default;
+    }
+  }
+
+  /**
+   * Like `load`, but returns `undefined` without transferring the state if this handle has already
+   * loaded or saved the newest version.
+   */
+  async loadNewer<T = unknown>(): Promise<T | undefined> {
+    const found = await this.#read({}, this.#head);
+    return found && (decode(found.data, found.type) as T);
+  }
+
+  /** @internal Like `load`, but returns the encoded state. */
+  async read(options: LoadOptions<unknown> = {}): Promise<Encoded> {
+    return (await this.#read(options)) as Encoded;
+  }
+
+  /** Loads a state. Returns `undefined` instead if the state's version number equals `unless`. */
+  async #read({ version, labels }: LoadOptions<unknown>, unless = 0): Promise<Encoded | undefined> {
+    const query = { version, ...labelFilter(labels) };
+    const isNewest = version === undefined && Object.keys(labels ?? {}).length === 0;
+    const headers: Record<string, string> = unless > 0 ? { "If-None-Match": `"${unless}"` } : {};
+    let answer: Answer;
+    try {
+      answer = await this.db.call("GET", `state/${this.name}`, { query, headers, wait: this.loadTime });
+    } catch (error) {
+      if (isNewest && hasCode(error, "not_found")) this.setBase(0);
+      throw error;
+    }
+    if (answer.status === 304) return undefined;
+    const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make the ETag weak
+    if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
+    if (isNewest) this.setBase(number, answer.headers.get("Hawser-Seen"), answer.body);
+    return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };
+  }
+
+  /** Returns the agent's metadata, such as its owner. */
+  async show(): Promise<AgentInfo> {
+    return (await this.db.call("GET", `agents/${this.name}`)).json() as AgentInfo;
+  }
+
+  /** Yields the versions, newest first, up to `limit`. */
+  versions(options: { limit?: number; labels?: Record<string, string> } = {}): AsyncGenerator<Version> {
+    return this.db.pages<Version>(`versions/${this.name}`, "versions", labelFilter(options.labels), options.limit);
+  }
+
+  /** @internal Returns the newest version, undefined if there is none. */
+  async newest(): Promise<Version | undefined> {
+    try {
+      return (await this.show()).version;
+    } catch (error) {
+      if (hasCode(error, "not_found")) return undefined;
+      throw error;
+    }
+  }
+
+  /** Compares two versions. Version 0 means the newest. */
+  async diff(from: number, to = 0): Promise<Diff> {
+    return (await this.db.call("GET", `diff/${this.name}`, { query: { from, to } })).json() as Diff;
+  }
+
+  /** Creates a new version with the state of an older version. */
+  async rollback(version: number): Promise<Version> {
+    if (this.#head === 0) this.#head = await this.#newestNumber();
+    return this.#recordVersion(
+      await this.#change("POST", "rollback", JSON.stringify({ version }), { "Content-Type": json }, this.#condition()),
+    );
+  }
+
+  /**
+   * Creates a new agent from a version of this agent, by default the newest. The two share the
+   * stored data.
+   */
+  async fork(name: string, options: { version?: number } = {}): Promise<Agent> {
+    const body = JSON.stringify({ from: { agent: this.name, version: options.version ?? 0 } });
+    const to = new Agent(this.db, name);
+    to.#recordVersion(await to.#change("POST", "fork", body, { "Content-Type": json }, {}));
+    return to;
+  }
+
+  /** Pins or unpins a version. Retention never removes a pinned version. */
+  async pin(version: number, pinned = true): Promise<void> {
+    const headers = { "Content-Type": json };
+    await this.db.call("POST", `pin/${this.name}`, { headers, body: JSON.stringify({ version, pinned }) });
+  }
+
+  /**
+   * Removes versions permanently and atomically. It throws an error with the code `refused` for the
+   * newest version, a pinned version or a version in a cut. Versions that are already removed are
+   * ignored.
+   */
+  async remove(...versions: number[]): Promise<void> {
+    await this.db.call("POST", `remove/${this.name}`, { headers: { "Content-Type": json }, body: JSON.stringify({ versions }) });
+  }
+
+  /**
+   * Deletes the agent and all of its versions, unless another writer has saved since the last load.
+   * `undelete` can restore it for 7 days, unless you set `purge`. You can also purge an agent that
+   * is already deleted.
+   */
+  async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
+    if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber();
+    const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
+    const headers = { ...condition, ...this.fence() };
+    await this.db.call("DELETE", `state/${this.name}`, { query: { purge: purge ? "true" : undefined }, headers, write: true });
+    this.setBase(0);
+  }
+
+  /** Returns the number of the newest version. After an undelete, `head` is higher: it is the number of the delete. */
+  async #newestNumber(): Promise<number> {
+    const { head, version } = await this.show();
+    return version?.version ?? head;
+  }
+
+  /**
+   * Restores an agent that was deleted in the last 7 days, and returns its newest version. Load the
+   * agent before you save.
+   */
+  async undelete(): Promise<Version> {
+    return (await this.db.call("POST", `undelete/${this.name}`, { write: true })).json() as Version;
+  }
+
+  /** Revokes the owner's claim, and allows any process to write until the next claim. */
+  async unclaim(reason: string): Promise<void> {
+    const headers = { "Content-Type": json, "Hawser-Instance": this.db.instance };
+    await this.db.call("POST", `open/${this.name}`, { headers, body: JSON.stringify({ reason }), write: true });
+  }
+
+  /**
+   * Sends a message to the agent, and returns the message's number. The message stays in the inbox
+   * until a save consumes it. `create` creates the agent if it does not exist; its first step then
+   * gets the `start` state.
+   */
+  async send(payload: unknown, options: { labels?: Record<string, string>; create?: boolean } = {}): Promise<number> {
+    return this.db.sender.send(this.name, payload, options.labels, options.create);
+  }
+
+  /** @internal Makes `receive` start again at the oldest message after the number `after`. */
+  rewindInbox(after = 0): void {
+    this.#taken = after;
+  }
+
+  /**
+   * Waits for the agent's next message. The message stays in the inbox until a save consumes it,
+   * and a new handle starts at the oldest message.
+   */
+  receive(options?: { signal?: AbortSignal }): Promise<Message>;
+  /** Waits for the next message, and returns `undefined` after `timeout`. */
+  receive(options: ReceiveOptions): Promise<Message | undefined>;
+  async receive({ timeout = Number.POSITIVE_INFINITY, signal }: ReceiveOptions = {}): Promise<Message | undefined> {
+    const end = performance.now() + timeout;
+    for (let after = this.#taken; ; ) {
+      const remaining = Math.max(end - performance.now(), 0);
+      const found = await this.inbox(after, Math.min(remaining, longPoll), signal);
+      for (const message of found) {
+        after = message.number;
+        if (answers in message.labels) continue; // skip answers to questions, which Turn.ask handles
+        this.#taken = after;
+        return message;
+      }
+      // Only a read that lasts until the deadline shows that nothing came.
+      if (found.length === 0 && remaining <= longPoll) return undefined;
+    }
+  }
+
+  /**
+   * @internal Returns the oldest messages after the number `after`, waiting up to `ms` if there are
+   *   none.
+   */
+  async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
+    const wait = Math.round(ms);
+    const answer = await this.db.call("GET", `messages/${this.name}`, { query: { after, wait_ms: wait }, wait, signal });
+    const { messages } = answer.json() as { messages: ConstructorParameters<typeof Message>[0][] };
+    return messages.map((message) => new Message(message));
+  }
+
+  /**
+   * Yields the events of the agent's output stream in order, until an `end` event. It waits if the
+   * agent does not exist yet. If a node fails, it resumes at another node without a gap or a
+   * duplicate. It throws an error with the code `compacted` if the events that follow `after` have
+   * expired or were deleted.
+   */
+  followStream(options: FollowStreamOptions = {}): AsyncGenerator<StreamEvent> {
+    return followStream(this, options);
+  }
+
+  /**
+   * Returns a URL with which a browser can read the agent's output stream, and nothing else. The
+   * agent need not exist. The URL is valid for `ttl` ms: one hour by default, and 7 days at most. It
+   * stops working earlier if this client loses its permission to read the agent.
+   */
+  signStream(options: { ttl?: number } = {}): Promise<StreamURL> {
+    return signStream(this, options);
+  }
+
+  /**
+   * Waits until the agent is free, and owns it while `work` runs, so that no other process can save
+   * it. If ownership is lost, `own.signal` aborts and further writes fail.
+   */
+  async claim<T>(work: (own: Owned) => Promise<T>, options: ClaimOptions = {}): Promise<T> {
+    const query = { priority: options.priority };
+    return hold(this.db, "claims", this.name, options, query, (held) => work(new Owned(this.db, held)));
+  }
+
+  /**
+   * Makes a call that must not happen twice, such as a payment, and returns its result. If the
+   * agent's journal has a result for `id`, it returns that result without calling. `key` is an
+   * idempotency key for the called service.
+   *
+   * Results are stored as JSON; `Set`, `Map` and `Uint8Array` are preserved. A result that is
+   * larger than 1 MB or cannot be stored is still returned, but other processes get the error
+   * `effect_result_gone`. If the cluster is unavailable, recording the result is retried for up to
+   * five minutes. `parse` converts the recorded result, both for the first call and for a replay.
+   */
+  effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
+  /**
+   * Makes a call whose result does not survive JSON.
+   *
+   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
+   * without its methods. Pass `parse`, or return plain data.
+   */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result is plain data. */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
+  async effect(id: string, call: (key: string) => unknown, options: AnyEffectOptions = {}): Promise<unknown> {
+    const run = () => inEffect(() => runOnce(this, id, call, options));
+    return this instanceof Owned ? this.hold.detector.during("effect", run) : run();
+  }
+
+  /**
+   * Records the outcome of an effect that threw `effect_unknown`. `done`: it happened, and `effect`
+   * returns `result`. `retry`: it did not happen, and the next attempt makes the call. `failed`: it
+   * did not happen and must not be retried.
+   */
+  async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
+    const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });
+    await this.db.call("POST", `resolve/${this.name}`, { headers: { "Content-Type": json }, body, write: true });
+  }
+
+  /**
+   * Submits metrics for anomaly detection against the agent's earlier metrics. Returns a
+   * description of the anomaly, or "" for none. The cluster keeps the newest 500 samples, and
+   * evaluates from the 51st on. `hawser agent anomalies` and the console show an anomalous sample
+   * for an hour. If the cluster is unavailable, full or too old, the sample is dropped.
+   */
+  async observe(metrics: Record<string, number>): Promise<string> {
+    for (const [name, value] of Object.entries(metrics)) {
+      if (!Number.isFinite(value)) throw invalid(`metric ${name} must be a finite number, not ${value}`);
+    }
+    try {
+      const call = { body: JSON.stringify({ metrics }), headers: { "Content-Type": json } };
+      return ((await this.db.call("POST", `metrics/${this.name}`, call)).json() as { odd: string }).odd;
+    } catch (error) {
+      if (hasCode(error, "unimplemented", "storage_full") || (error instanceof HawserError && error.retry !== "never")) return "";
+      throw error;
+    }
+  }
+}
+
+/** A handle to an agent that this process owns. It starts at the newest version. */
+export class Owned extends Agent {
+  /** Aborts when the ownership is lost. Pass it to whatever the agent calls. */
+  readonly signal: AbortSignal;
+  /** @internal */
+  readonly hold: Hold;
+  /** @internal When this signal aborts, any wait for messages ends. */
+  stop: AbortSignal;
+  /**
+   * @internal Caches `lastSave` for a head version that a transaction created. It holds that
+   *   version's number, and the number of the newest version that no transaction created.
+   */
+  byTxn: [version: number, lastSave: number];
+
+  /** @internal */
+  constructor(db: Hawser, held: Hold) {
+    super(db, held.name);
+    this.setBase(held.version?.version ?? 0, held.seen);
+    this.hold = held;
+    this.signal = held.signal;
+    this.stop = held.signal;
+    this.byTxn = [this.head, Number(held.version?.txn && held.version.labels[lastSave]) || this.head];
+  }
+
+  /**
+   * @internal The number of the newest version that was not created by a transaction. It stays the
+   *   same when a step is retried.
+   */
+  get lastSave(): number {
+    return this.byTxn[0] === this.head ? this.byTxn[1] : this.head;
+  }
+
+  /** Throws if the agent may belong to another process by now. */
+  check(): void {
+    this.hold.check();
+  }
+
+  /**
+   * Releases the agent unless `progress` is called again within `ms`. Without `ms` there is no
+   * limit.
+   */
+  progress(ms?: number): void {
+    this.hold.progress(ms);
+  }
+
+  /** @internal */
+  override fence(): Record<string, string> {
+    this.check();
+    this.hold.detector.touch();
+    return { "Hawser-Fence": this.hold.fence };
+  }
+
+  /** @internal */
+  override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
+    this.check();
+    const stop = signal ? AbortSignal.any([signal, this.stop]) : this.stop;
+    return this.hold.detector.during("wait", () => super.inbox(after, ms, stop));
+  }
+}
+
+function digestHeader(digest: Uint8Array): string {
+  return `sha-256=:${base64(digest)}:`;
+}

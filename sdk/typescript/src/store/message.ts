@@ -1,0 +1,129 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
+import { HawserError, hasCode } from "../base/errors.js";
+import { labelHeader, type VersionRef } from "../base/version.js";
+import type { Hawser } from "../client/client.js";
+import { decode, encode, json } from "../codec/state.js";
+
+/** A message in the HTTP API's format. */
+interface WireMessage {
+  id?: string;
+  number: number;
+  from?: VersionRef;
+  instance: string;
+  labels: Record<string, string>;
+  sent_at: string;
+  payload?: string;
+  payload_base64?: string;
+}
+
+/** A message that waits in an agent's inbox until a save consumes it. */
+export class Message {
+  /** The message's position in the inbox. */
+  readonly number: number;
+  /** The id that identifies the message everywhere. */
+  readonly id: string;
+  /** The raw payload. */
+  readonly payload: Uint8Array;
+  /**
+   * The sender's version that was saved with the message. It is missing if the message was not sent
+   * with a save.
+   */
+  declare readonly from?: VersionRef;
+  /** The process that sent the message. */
+  readonly instance: string;
+  /** The labels that the message was sent with. */
+  readonly labels: Record<string, string>;
+  /** When the message was sent, in RFC 3339. */
+  readonly sent_at: string;
+
+  /** @internal */
+  constructor(found: WireMessage) {
+    this.number = found.number;
+    this.id = found.id ?? "";
+    this.payload = payloadOf(found.payload, found.payload_base64);
+    if (found.from) this.from = found.from;
+    this.instance = found.instance;
+    this.labels = found.labels;
+    this.sent_at = found.sent_at;
+  }
+
+  /** Parses the payload as JSON. */
+  json<T = unknown>(): T {
+    return decode(this.payload, json) as T;
+  }
+}
+
+/** Decodes a payload, which a node sends as text if it is valid UTF-8 and as base64 otherwise. */
+export function payloadOf(text: string | undefined, base64: string | undefined): Bytes {
+  return text === undefined ? fromBase64(base64 ?? "") : new TextEncoder().encode(text);
+}
+
+/** Encodes a payload for a JSON body, as text or base64. */
+export function partOf(payload: Uint8Array): { payload: string } | { payload_base64: string } {
+  try {
+    return { payload: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(payload) };
+  } catch {
+    return { payload_base64: base64(payload) };
+  }
+}
+
+// After these errors, the sender's session cannot be reused: its next sequence number may have been
+// used, or the session may have expired.
+const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"];
+
+/** Reports whether a sequence number was too high. Nodes report that with no code of its own. */
+const isGap = (error: unknown) => error instanceof HawserError && error.detail.includes("would leave a gap after message");
+
+/** Sends messages in order and exactly once, despite retries. */
+export class Sender {
+  readonly #db: Hawser;
+  #session = "";
+  #sequence = 0;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(db: Hawser) {
+    this.#db = db;
+  }
+
+  /** Sends a message after all earlier ones, and returns its number in the inbox. */
+  async send(agent: string, payload: unknown, labels: Record<string, string> | undefined, create = false): Promise<number> {
+    const { data } = encode(payload);
+    const headers = { ...labelHeader(labels), "Hawser-Instance": this.#db.instance };
+    const sent = this.#last.then(async () => {
+      const isOld = this.#sequence > 0;
+      try {
+        return await this.#next(agent, data, headers, create);
+      } catch (error) {
+        // A session expires after a day without use. A restore from a backup sets its sequence number back.
+        if (!isOld || !(isGap(error) || hasCode(error, "request_expired"))) throw error;
+        return this.#next(agent, data, headers, create);
+      }
+    });
+    this.#last = sent.catch(() => {});
+    return sent;
+  }
+
+  /** Sends the session's next message. A rejected message does not use up a sequence number. */
+  async #next(agent: string, body: Bytes, headers: Record<string, string>, create: boolean): Promise<number> {
+    this.#session ||= random(16);
+    const query = { session: this.#session, sequence: this.#sequence + 1, create: create ? "true" : undefined };
+    try {
+      const answer = await this.#db.call("POST", `messages/${agent}`, { query, headers, body, write: true });
+      this.#sequence++;
+      return (answer.json() as WireMessage).number;
+    } catch (error) {
+      if (!(error instanceof HawserError) || ambiguousCodes.includes(error.code) || isGap(error)) {
+        this.#session = "";
+        this.#sequence = 0;
+      }
+      if (hasCode(error, "not_found"))
+        throw new HawserError({ code: error.code, retry: error.retry, detail: error.detail, agent });
+      if (hasCode(error, "invalid") && error.detail.includes('no parameter "create"'))
+        error.message += "; the option create needs feature level 4, so upgrade all nodes to 0.3.0 or later";
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,122 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Sends one HTTP request, with node:http or fetch.
+
+import { type Bytes, join } from "../base/bytes.js";
+import { builtin, isNode } from "../base/runtime.js";
+
+export interface Request {
+  method: string;
+  url: string;
+  headers: Record<string, string>;
+  body: Bytes | string | undefined;
+  /** The CA and client certificates for HTTPS. */
+  tls?: Tls | undefined;
+  /** Cancels the request and the response. */
+  signal: AbortSignal;
+  /** Called after each chunk of a large body is sent, if the runtime reports that. */
+  moved?: () => void;
+}
+
+/**
+ * The size in bytes of the chunks in which a request body is sent. A body that exceeds one chunk
+ * counts as large.
+ */
+export const piece = 64 * 1024;
+
+/** The contents of the TLS files. Each object has its own connection pool. */
+export interface Tls {
+  ca?: string;
+  cert?: string;
+  key?: string;
+}
+
+export interface Reply {
+  status: number;
+  headers: Pick<Headers, "get">;
+  /** Returns the whole body, and calls `onChunk` with the size of each chunk. */
+  bytes(onChunk?: (size: number) => void): Promise<Bytes>;
+  /** Yields the body's chunks as they arrive. */
+  chunks(): AsyncIterable<Uint8Array>;
+}
+
+/** Sends a request, and returns the response once its headers have arrived. */
+export function send(request: Request): Promise<Reply> {
+  if (isNode || request.tls) byHttp ??= overHttp();
+  return (byHttp ?? byFetch)(request);
+}
+
+let byHttp: ((request: Request) => Promise<Reply>) | undefined;
+
+async function byFetch({ method, url, headers, body, signal }: Request): Promise<Reply> {
+  const response = await fetch(url, { method, headers, body: body ?? null, signal, redirect: "manual" });
+  async function* chunks() {
+    const reader = response.body?.getReader();
+    for (let part = await reader?.read(); part?.value; part = await reader?.read()) yield part.value;
+  }
+  async function bytes(onChunk?: (size: number) => void) {
+    const parts: Uint8Array[] = [];
+    for await (const part of chunks()) {
+      parts.push(part);
+      onChunk?.(part.length);
+    }
+    return join(parts);
+  }
+  return { status: response.status, headers: response.headers, bytes, chunks };
+}
+
+/**
+ * Returns a sender that uses node:http, which needs half the CPU time of Node's fetch and supports
+ * certificates.
+ */
+function overHttp(): typeof byHttp {
+  const http = builtin?.("node:http");
+  const https = builtin?.("node:https");
+  if (!http || !https) return undefined;
+  const kept = { keepAlive: true, timeout: 30_000 }; // close idle connections after 30 s, before the node closes them at 60 s
+  const schemes = {
+    "http:": { client: http, agent: new http.Agent(kept) },
+    "https:": { client: https, agent: new https.Agent(kept) },
+  };
+  const secured = new WeakMap<Tls, InstanceType<typeof https.Agent>>();
+  return ({ method, url, headers, body, signal, tls, moved }) =>
+    new Promise((resolve, reject) => {
+      const { client, agent: common } = schemes[url.startsWith("https:") ? "https:" : "http:"];
+      const own = tls && (secured.get(tls) ?? new https.Agent({ ...kept, ...tls }));
+      if (tls && own) secured.set(tls, own);
+      const agent = own ?? common;
+      const request = client.request(url, { method, headers, agent, signal }, (response) => {
+        resolve({
+          status: response.statusCode ?? 0,
+          headers: { get: (name) => response.headers[name.toLowerCase()]?.toString() ?? null },
+          bytes: (onChunk) =>
+            new Promise((resolve, reject) => {
+              const parts: Uint8Array[] = [];
+              response.on("data", (part: Uint8Array) => {
+                parts.push(part);
+                onChunk?.(part.length);
+              });
+              response.once("end", () => resolve(join(parts)));
+              response.once("error", reject);
+            }),
+          chunks: () => response,
+        });
+      });
+      request.on("error", reject);
+      // With a string body, Node.js would encode the headers as UTF-8 a second time.
+      const all = typeof body === "string" ? new TextEncoder().encode(body) : body;
+      if (!all || all.length <= piece) return void request.end(all);
+      const write = (from: number): void => {
+        const next = all.subarray(from, from + piece);
+        if (from + piece >= all.length) return void request.end(next);
+        request.write(next, (error) => {
+          if (error) return; // the request also emits this error as an event, which is handled there
+          moved?.();
+          write(from + piece);
+        });
+      };
+      request.setHeader("Content-Length", all.length);
+      write(0);
+    });
+}

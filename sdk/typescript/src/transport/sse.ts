@@ -1,0 +1,30 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Parses the server-sent events of a node.
+
+import { HawserError, type Problem } from "../base/errors.js";
+import { parse } from "../codec/state.js";
+import type { Answer } from "./http.js";
+
+/** One server-sent event. `data` is null if the event has only an id, or is a comment. */
+interface ServerEvent {
+  id: string | undefined;
+  data: unknown;
+}
+
+/** Yields the events of a streamed response. It throws the error that an `error` event contains. */
+export async function* serverEvents(answer: Answer): AsyncGenerator<ServerEvent> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for await (const part of answer.stream ?? []) {
+    const blocks = (text + decoder.decode(part, { stream: true })).split("\n\n");
+    text = blocks.pop() ?? "";
+    for (const block of blocks) {
+      const fields = new Map(block.split("\n").map((line) => line.split(/: (.*)/s, 2) as [string, string]));
+      const data = parse(fields.get("data") ?? "null");
+      if (fields.get("event") === "error") throw new HawserError(data as Problem);
+      yield { id: fields.get("id"), data };
+    }
+  }
+}

@@ -1,0 +1,202 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Claims due agents from the cluster's queues, for `serve` and for jobs.
+
+import { fromBase64, random } from "../base/bytes.js";
+import { HawserError, hasCode } from "../base/errors.js";
+import { retryAfterMs } from "../base/transient.js";
+import type { Version } from "../base/version.js";
+import type { Hawser } from "../client/client.js";
+import type { Encoded } from "../codec/state.js";
+import { Hold, longPoll, release } from "../leases/lease.js";
+import { now } from "../leases/lease-times.js";
+import { Message } from "../store/message.js";
+import { unlessAborted } from "../tasks/calls.js";
+import { sleep } from "../transport/http.js";
+
+const maxClaims = 64; // agents per call
+const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
+const maxDelay = 366 * 86_400_000;
+const maxAsking = 500; // handlers that may wait for answers without a slot, unless the concurrency is higher
+const pause = 1000; // ms before a failed call is repeated
+
+/** A due agent that this process has claimed. */
+export interface Grant {
+  hold: Hold;
+  version: Version;
+  reason: "wake" | "message" | "expired";
+  /** The number of postponements and expired claims since the agent's last save. */
+  failures: number;
+  /** The agent's state, or `undefined` if it was too large to be sent with the claim. */
+  state: Encoded["data"] | undefined;
+  /** The oldest messages of the inbox. */
+  messages: Message[];
+  /**
+   * Whether the inbox may have messages that `messages` lacks. If a claim response is large, the
+   * node omits the messages of the last agents in it.
+   */
+  hasMoreMessages: boolean;
+  /** Returns the cluster's time, in ms since 1970. */
+  clock(): number;
+  /**
+   * Reads the cluster's time from the node, which also corrects `clock`. It is set only if the node
+   * has a test clock, and it never rejects.
+   */
+  readTestClock: (() => Promise<number>) | undefined;
+}
+
+/** A claim in the HTTP API's format. */
+interface WireClaim extends Pick<Grant, "version" | "reason" | "failures"> {
+  agent: string;
+  lease: string;
+  fence: string;
+  seen: string;
+  state_base64?: string;
+  messages: ConstructorParameters<typeof Message>[0][];
+  more_messages: boolean;
+}
+
+/** Options for `claimDue`. */
+export interface DueOptions {
+  prefix: string;
+  /** A label that holds the wake time. Claims below a prefix with such a label do not fence writes. */
+  wakeLabel?: string;
+  ttl: number;
+  concurrency: number;
+  signal: AbortSignal | undefined;
+  /** The time in ms that running handlers get after a stop. Default: no limit. */
+  grace?: number;
+  /** Called when a claim call fails. The call is repeated, unless this function throws. */
+  onError(error: unknown): void;
+  /**
+   * Handles a claimed agent, and returns the delay in ms until the agent may be due again. It must
+   * not throw. `beginAsking` frees the agent's slot during a wait for an answer, until its result is called.
+   */
+  handle(grant: Grant, beginAsking: () => () => void): Promise<number | undefined>;
+}
+
+/** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
+export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
+  const { concurrency, signal, grace } = options;
+  const running = new Map<Hold, Promise<void>>();
+  const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
+  let onFree = () => {};
+  const freeSlots = () => concurrency - running.size + asking.size;
+  // After the answer, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
+  const beginAsking = (hold: Hold) => {
+    const limit = Math.max(maxAsking, concurrency);
+    if (!asking.has(hold) && asking.size >= limit) {
+      const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
+      throw new HawserError({ code: "unavailable", retry: "backoff", detail });
+    }
+    const count = (change: number) => {
+      const open = (asking.get(hold) ?? 0) + change;
+      if (open > 0 && running.has(hold)) asking.set(hold, open);
+      else asking.delete(hold);
+    };
+    count(1);
+    onFree();
+    return () => count(-1);
+  };
+  try {
+    while (!signal?.aborted) {
+      try {
+        while (freeSlots() <= 0) {
+          const free = new Promise<void>((resolve) => {
+            onFree = resolve;
+          });
+          await (signal ? unlessAborted(free, signal) : free);
+        }
+        for (const grant of await claimOnce(db, options, Math.ceil(freeSlots()))) {
+          const handled = handle(db, options, grant, () => beginAsking(grant.hold)).finally(() => {
+            asking.delete(grant.hold);
+            running.delete(grant.hold);
+            onFree();
+          });
+          running.set(grant.hold, handled);
+        }
+      } catch (error) {
+        if (signal?.aborted) break;
+        if (hasCode(error, "unimplemented"))
+          error.message += "; queues need feature level 4, so upgrade all nodes to 0.3.0 or later";
+        options.onError(error);
+        await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
+      }
+    }
+  } finally {
+    const abandon = () => {
+      for (const hold of running.keys()) hold.lose("serve has stopped");
+    };
+    const timer = grace !== undefined && grace < 2 ** 31 ? setTimeout(abandon, grace) : undefined;
+    await Promise.allSettled(running.values());
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * Claims up to `count` due agents, and waits if none is due. With `only`, it claims only from the
+ * queues of the given topics. Without it, the call also asks the cluster to put every agent below
+ * the prefix into the queue.
+ */
+export async function claimOnce(
+  db: Hawser,
+  { prefix, wakeLabel, ttl, signal }: Pick<DueOptions, "prefix" | "wakeLabel" | "ttl"> & { signal?: AbortSignal | undefined },
+  count: number,
+  only?: { topics: string[]; wait: number },
+): Promise<Grant[]> {
+  const wait = only?.wait ?? longPoll;
+  const queues = only?.topics.map((topic) => ({ topic }));
+  const leases = Array.from({ length: Math.min(count, maxClaims) }, () => random(16));
+  const request = {
+    prefix,
+    serve: !only,
+    wake_label: wakeLabel,
+    queues,
+    leases,
+    ttl_ms: ttl,
+    wait_ms: wait,
+    instance: db.instance,
+  };
+  const [steady, wall] = now();
+  const answer = await db.call("POST", "queues/claim", { body: JSON.stringify(request), wait, signal });
+  const received = performance.now();
+  const { claims, waited_ms, time_ms } = answer.json() as { claims: WireClaim[]; waited_ms: number; time_ms: number };
+  let origin = time_ms - received; // the cluster's time at which performance.now() was 0
+  const clock = () => origin + performance.now();
+  const read = async () => {
+    const status = await db.call("GET", "cluster", { query: { namespace: undefined } }).catch(() => undefined);
+    origin = Math.max(origin, Number(status?.headers.get(testClockHeader) ?? 0) - performance.now());
+    return clock();
+  };
+  const readTestClock = answer.headers.get(testClockHeader) ? read : undefined;
+  return claims.map(({ agent, lease, fence, seen, version, reason, failures, state_base64, messages, more_messages }) => {
+    const hold = Object.assign(new Hold(agent, ttl), { lease, fence, seen, version });
+    hold.renewed([steady + waited_ms, wall + waited_ms]);
+    db.keeper.add(hold);
+    const state = state_base64 === undefined ? undefined : fromBase64(state_base64);
+    const unread = messages.map((message) => new Message(message));
+    return { hold, version, reason, failures, state, messages: unread, hasMoreMessages: more_messages, clock, readTestClock };
+  });
+}
+
+/** Makes a claimed agent due after a delay in ms, and not earlier. */
+export async function postpone(db: Hawser, hold: Hold, delay: number): Promise<void> {
+  if (hold.left <= 0) return;
+  const body = JSON.stringify({
+    agent: hold.name,
+    fence: hold.fence,
+    delay_ms: Math.ceil(Math.min(Math.max(delay, 0), maxDelay)),
+  });
+  await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
+}
+
+async function handle(db: Hawser, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
+  const { hold } = grant;
+  try {
+    const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant, beginAsking);
+    if (delay !== undefined) await postpone(db, hold, delay);
+  } finally {
+    if (hold.times.end !== "stalled") await release(db, hold); // a stalled claim expires, which counts as a failure
+  }
+}
