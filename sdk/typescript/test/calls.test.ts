@@ -8,8 +8,8 @@ import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { isTransient, retryAfterMs } from "../src/base/transient.js";
 import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions, type Turn } from "../src/index.js";
+import { sleep } from "../src/tasks/waits.js";
 import { type Server, startServer } from "../src/testing.js";
-import { sleep } from "../src/transport/http.js";
 import { relayTo, until } from "./relay.js";
 
 let hawser: Server;

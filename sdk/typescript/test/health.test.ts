@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { done, probe, serveProbes, type Turn } from "../src/index.js";
 import { HangDetector, hang, rule } from "../src/leases/hang.js";
+import { sleep } from "../src/tasks/waits.js";
 import { type Server, startServer } from "../src/testing.js";
-import { sleep } from "../src/transport/http.js";
 import { until } from "./relay.js";
 
 let hawser: Server;

@@ -23,7 +23,7 @@ test("the comparison with a release tells the changes that break programs", { ti
   const larger = releasedAs([
     ["overwrite?: boolean;", "overwrite?: boolean; goneOption?: string;"],
     ["class Turn<S> {", "class Turn<S> { goneMethod(): void;"],
-    ["export declare function segmentOf", "export declare function goneFunction(): void;\nexport declare function segmentOf"],
+    ["export declare function startServer", "export declare function goneFunction(): void;\nexport declare function startServer"],
     ["cursor: string;", "cursor: number;"],
   ]);
   const errors = breaks(root, larger);

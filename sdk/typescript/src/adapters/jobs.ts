@@ -10,7 +10,7 @@ import { hasCode } from "../base/errors.js";
 import { retryAfterMs } from "../base/transient.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
-import { sleep } from "../transport/http.js";
+import { sleep } from "../tasks/waits.js";
 import { claimDue, type Grant } from "../workers/due.js";
 import { nameOf } from "./lines.js";
 import { decodeRow, encodeRow } from "./rows.js";

@@ -4,10 +4,10 @@
 // Growing lists, stored as JSON Lines in an agent's state. Python uses the same format.
 
 import { createHash } from "node:crypto";
-import { Remembered, savable, segmentOf, textOfId } from "../adapter.js";
 import { hasCode } from "../base/errors.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
+import { Remembered, savable, segmentOf, textOfId } from "./shared.js";
 
 const contentType = "application/jsonl";
 const maxName = 512; // max bytes of an agent's name

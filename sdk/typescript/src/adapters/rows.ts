@@ -4,9 +4,9 @@
 // Lists of values by id: one agent for each id, one line of JSON for each value.
 
 import { isDate, isUint8Array } from "node:util/types";
-import { Recent, textOfSegment } from "../adapter.js";
 import type { Hawser } from "../client/client.js";
 import { Lines, nameOf } from "./lines.js";
+import { Recent, textOfSegment } from "./shared.js";
 
 const batchSize = 100; // max states that one request loads
 

@@ -8,11 +8,10 @@ import { hex, join, sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { finished, labelHeader } from "../base/version.js";
 import { type Encoded, encode } from "../codec/state.js";
-import type { Owned, ReceiveOptions } from "../store/agent.js";
-import type { Message } from "../store/message.js";
+import { Agent, type Owned, type ReceiveOptions } from "../store/agent.js";
+import { answers, type Message } from "../store/message.js";
 
 export const answerTo = "hawser.answer-to"; // the label of a question: the agent that waits for the answer
-export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
 const pollInterval = 5000; // ms between checks that the recipient can still answer
 export const maxConsumed = 100; // max messages that one save can consume
@@ -102,7 +101,7 @@ export class Questions {
    */
   async #checkAnswerer(to: string): Promise<void> {
     const { db } = this.#own;
-    const newest = await db.agent(to).newest(); // an agent without a version may still have an owner
+    const newest = await new Agent(db, to).newest(); // an agent without a version may still have an owner
     if (!newest || newest.origin || !(finished in newest.labels)) return;
     const claim = (await db.call("GET", `claims/${to}`)).json() as { holders: unknown[]; waiters: unknown[] };
     if (claim.holders.length + claim.waiters.length === 0) throw absent(to, "the agent is done, and no process is running it");

@@ -7,11 +7,12 @@
 import { sha256 } from "../base/bytes.js";
 import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { variable } from "../base/runtime.js";
-import type { Hawser } from "../client/client.js";
+import type { AgentInfo } from "../base/version.js";
 import { type Hold, hold } from "../leases/lease.js";
-import { Owned } from "../store/agent.js";
+import { Agent, Owned } from "../store/agent.js";
+import type { StoreConnection } from "../store/handle.js";
 import { type CallPolicy, checked, isPermanent } from "../tasks/calls.js";
-import { sleep } from "../transport/http.js";
+import { sleep } from "../tasks/waits.js";
 
 const schema = "hawser.registry/1";
 const maxAddress = 1 << 10;
@@ -74,7 +75,12 @@ export interface Registration {
  * Registers an instance, and returns after the first attempt. It throws only errors that a retry
  * would not fix.
  */
-export async function register(db: Hawser, service: string, address: string, options: RegisterOptions): Promise<Registration> {
+export async function register(
+  db: StoreConnection,
+  service: string,
+  address: string,
+  options: RegisterOptions,
+): Promise<Registration> {
   const { labels = {}, ttl = 3000 } = options;
   const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
   const areTexts = [address, ...Object.values(labels)].every((text) => typeof text === "string");
@@ -140,7 +146,7 @@ export async function register(db: Hawser, service: string, address: string, opt
  * Returns a function that builds an instance's health report. Each call returns the last measured
  * load and health, and starts the next measurement in the background.
  */
-function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): () => object {
+function reporter(db: StoreConnection, agent: string, { load, check }: RegisterOptions): () => object {
   let measured = {};
   let began = Number.NEGATIVE_INFINITY;
   let isMeasuring = false;
@@ -165,10 +171,10 @@ function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): 
 }
 
 /** Deletes the records of instances that were killed more than a day ago. */
-async function sweep(db: Hawser, prefix: string): Promise<void> {
-  for await (const { agent, version, owner } of db.agents({ prefix })) {
+async function sweep(db: StoreConnection, prefix: string): Promise<void> {
+  for await (const { agent, version, owner } of db.pages<AgentInfo>("agents", "agents", { prefix })) {
     if (version?.schema !== schema || owner || Date.parse(version.created_at) > Date.now() - day) continue;
-    await db.agent(agent).claim((own) => own.delete(), { timeout: 0 });
+    await new Agent(db, agent).claim((own) => own.delete(), { timeout: 0 });
   }
 }
 
@@ -189,7 +195,7 @@ type Outcome<T> = { instance: Instance; began: number } & ({ result: T } | { err
 export class Service {
   /** The name of the service. */
   readonly name: string;
-  readonly #db: Hawser;
+  readonly #db: StoreConnection;
   readonly #policy: CallPolicy;
   #known: Instance[] = [];
   #refreshing: Promise<void> | undefined;
@@ -199,7 +205,7 @@ export class Service {
   #times: number[] = [];
 
   /** @internal */
-  constructor(db: Hawser, name: string, policy: CallPolicy) {
+  constructor(db: StoreConnection, name: string, policy: CallPolicy) {
     this.name = name.replace(/\/$/, "");
     this.#db = db;
     this.#policy = policy;
@@ -347,13 +353,13 @@ export class Service {
    */
   async #locate(agent: string, fence: string): Promise<Instance | undefined> {
     try {
-      const version = await this.#db.agent(agent).newest();
+      const version = await new Agent(this.#db, agent).newest();
       if (version?.schema !== schema || version.epoch !== Number(BigInt(fence) % 2n ** 32n)) return undefined;
       const {
         address,
         labels = {},
         shed,
-      } = (await this.#db.agent(agent).load<Partial<Instance>>({ version: version.version })) ?? {};
+      } = (await new Agent(this.#db, agent).load<Partial<Instance>>({ version: version.version })) ?? {};
       const name = decodeURIComponent(agent.slice(agent.lastIndexOf("/") + 1));
       return address
         ? { name, address, labels, load: 0, health: "unknown", id: `${agent} ${fence}`, shed: shedOf(shed) }

@@ -15,14 +15,13 @@ import { logLoss, logTakeover } from "../leases/takeover.js";
 import type { Agent, Owned, ReceiveOptions } from "../store/agent.js";
 import type { Saving, Sending } from "../store/batch.js";
 import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "../store/effect.js";
-import type { Message } from "../store/message.js";
+import { answers, type Message } from "../store/message.js";
 import { poll, type UnknownEffect, unknownEffect } from "../store/resolution.js";
 import { TurnStream } from "../store/turn-stream.js";
-import { unlessAborted } from "../tasks/calls.js";
-import { sleep } from "../transport/http.js";
+import { sleep, unlessAborted } from "../tasks/waits.js";
 import { HealthMonitor, type HealthOptions } from "../workers/health.js";
-import { answers, answerTo, Questions } from "./question.js";
-import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
+import { answerTo, Questions } from "./question.js";
+import { overtaken, type TransactOptions, type TxnRequest, transact, Voter } from "./votes.js";
 
 export { isTransient };
 
@@ -286,7 +285,10 @@ export class Turn<S> {
    * agent's state, so that a retry of the step can detect it.
    */
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
-    return this.#allowTransactions(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
+    return this.#allowTransactions(
+      () => this.#wait("a transaction", () => transact(this.agent.db, payloads, options ?? {})),
+      false,
+    );
   }
 
   /**

@@ -9,16 +9,16 @@ import { scrub } from "../base/scrub.js";
 import { isTransient, retryAfterMs } from "../base/transient.js";
 import { finished, type Version } from "../base/version.js";
 import { checkedPrefix, millis, queueLabel, wakeLabel } from "../base/wake.js";
-import type { Hawser } from "../client/client.js";
 import { type Encoded, encode } from "../codec/state.js";
 import { logLoss, logTakeover } from "../leases/takeover.js";
-import { type LoadOptions, Owned, type ReceiveOptions } from "../store/agent.js";
+import { Agent, type LoadOptions, Owned, type ReceiveOptions } from "../store/agent.js";
 import type { Saving } from "../store/batch.js";
-import type { Message } from "../store/message.js";
-import { unlessAborted } from "../tasks/calls.js";
+import type { StoreConnection } from "../store/handle.js";
+import { answers, type Message } from "../store/message.js";
+import { unlessAborted } from "../tasks/waits.js";
 import { claimDue, type Grant } from "../workers/due.js";
 import { HealthMonitor } from "../workers/health.js";
-import { answers, maxConsumed } from "./question.js";
+import { maxConsumed } from "./question.js";
 import { type Done, done, Runner, type RunOptions, type Step, Turn } from "./run.js";
 
 /** The context of one step of `Hawser.serve`: a `Turn` with a wake time. */
@@ -78,7 +78,7 @@ const unfinishedMessageLabel = "hawser.unfinished-message";
 const retriesLabel = "hawser.retries";
 
 /** Serves the agents below a prefix until the signal aborts. */
-export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
+export async function serve<S>(db: StoreConnection, given: string, step: ServeStep<S>, options: ServeOptions<S>): Promise<void> {
   const { concurrency = 100, ttl = 3000, grace = 30_000, stepLimit = 600_000, signal } = options;
   const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
   const prefix = checkedPrefix(given);
@@ -104,7 +104,7 @@ export async function serve<S>(db: Hawser, given: string, step: ServeStep<S>, op
     return new DueRunner(new DueAgent(db, grant), grant, step, runOptions, beginAsking).serve();
   };
   // This monitor lets the readiness probe pass while the worker runs no agent.
-  const idle = new HealthMonitor(db.agent(prefix), { failover: false });
+  const idle = new HealthMonitor(new Agent(db, prefix), { failover: false });
   await idle.running(() => claimDue(db, { prefix, ttl, concurrency, signal, grace, onError, handle }));
 }
 
@@ -130,7 +130,7 @@ class DueAgent extends Owned {
   unread: Message[];
   readonly #grant: Grant;
 
-  constructor(db: Hawser, grant: Grant) {
+  constructor(db: StoreConnection, grant: Grant) {
     super(db, grant.hold);
     this.unread = grant.messages;
     this.#grant = grant;

@@ -8,14 +8,13 @@ import { HawserError, hasCode, invalid } from "../base/errors.js";
 import { scrub } from "../base/scrub.js";
 import { isTransient } from "../base/transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "../base/version.js";
-import type { Hawser } from "../client/client.js";
 import { decode, decodeJson, type Encoded, encode, isSame } from "../codec/state.js";
 import type { UnknownFields } from "../codec/unknown.js";
 import { longPoll } from "../leases/lease.js";
 import type { Owned } from "../store/agent.js";
 import { partOf } from "../store/message.js";
-import { unlessAborted } from "../tasks/calls.js";
-import { sleep } from "../transport/http.js";
+import { sleep, unlessAborted } from "../tasks/waits.js";
+import type { Connection } from "../transport/connection.js";
 
 const maxTimeout = 600_000;
 const slack = 5000;
@@ -48,7 +47,7 @@ type VoteRequests = { turn?: Txn; payload?: string; payload_base64?: string; hea
 
 /** Begins a transaction and waits for its decision. */
 export async function transact(
-  db: Hawser,
+  db: Connection,
   payloads: object,
   { timeout = 10_000 }: TransactOptions,
 ): Promise<Record<string, number>> {
@@ -85,7 +84,7 @@ export async function transact(
  * Returns the error for an aborted transaction. It is transient unless a participant rejected the
  * transaction.
  */
-async function aborted(db: Hawser, id: string, detail: string): Promise<HawserError> {
+async function aborted(db: Connection, id: string, detail: string): Promise<HawserError> {
   const txn = await show(db, id).catch(() => undefined);
   const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
   if (against)
@@ -96,7 +95,7 @@ async function aborted(db: Hawser, id: string, detail: string): Promise<HawserEr
 }
 
 /** Returns a transaction, or `undefined` if the cluster no longer has it. */
-async function show(db: Hawser, id: string): Promise<Txn | undefined> {
+async function show(db: Connection, id: string): Promise<Txn | undefined> {
   try {
     return (await db.call("GET", `transactions/${id}`)).json() as Txn;
   } catch (error) {

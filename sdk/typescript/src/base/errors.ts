@@ -94,3 +94,11 @@ export function corrupt(version: number, agent: string): HawserError {
 export function hasCode(error: unknown, ...codes: string[]): error is HawserError {
   return error instanceof HawserError && codes.includes(error.code);
 }
+
+/**
+ * Thrown by an effect's function to report that the call did not happen and must not be retried.
+ */
+export class NotDone extends Error {
+  /** The name of the class. */
+  override readonly name = "NotDone";
+}

@@ -3,8 +3,8 @@
 
 // Recognizes transient errors from common libraries.
 
-import { isNetworkError } from "../transport/http.js";
 import { HawserError, hasCode } from "./errors.js";
+import { isNetworkError } from "./network.js";
 import { delayIn, header, maxRetryAfter, toMs } from "./retry-after.js";
 
 export const notExecuted = [408, 425, 429];

@@ -6,8 +6,8 @@
 import { random } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import type { Version } from "../base/version.js";
-import type { Hawser } from "../client/client.js";
 import { json } from "../codec/state.js";
+import type { Connection } from "../transport/connection.js";
 import type { Call, Transport } from "../transport/http.js";
 import { HangDetector, hang, type Silence, wireReport } from "./hang.js";
 import { type End, type Moment, now, since, Times } from "./lease-times.js";
@@ -163,9 +163,14 @@ export class Hold {
   }
 }
 
+/** A connection that renews its leases. */
+export interface LeaseConnection extends Connection {
+  readonly keeper: LeaseKeeper;
+}
+
 /** Holds a claim or a lock while `work` runs. */
 export async function hold<T>(
-  db: Hawser,
+  db: LeaseConnection,
   kind: "claims" | "locks",
   name: string,
   options: HoldOptions,
@@ -185,7 +190,7 @@ export async function hold<T>(
  * Returns the claim that `hawser agent run` holds for this process. Acquiring it again would wait
  * forever.
  */
-async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<Hold | undefined> {
+async function borrow(db: LeaseConnection, name: string, options: HoldOptions): Promise<Hold | undefined> {
   const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
   if (!holder) return undefined;
@@ -203,7 +208,13 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   return held;
 }
 
-async function acquire(db: Hawser, path: string, name: string, options: HoldOptions, query: Call["query"]): Promise<Hold> {
+async function acquire(
+  db: LeaseConnection,
+  path: string,
+  name: string,
+  options: HoldOptions,
+  query: Call["query"],
+): Promise<Hold> {
   const began = now();
   let held = new Hold(name, options.ttl ?? 3000);
   try {
@@ -251,7 +262,12 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
 }
 
 /** Warns if this process is waiting for a claim or lock that it already holds. */
-async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
+async function warnOfSelfDeadlock(
+  db: LeaseConnection,
+  path: string,
+  name: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   const answer = await db.call("GET", path, { signal }).catch(() => undefined); // on failure, keep waiting without a warning
   const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
   if (holders.some((holder) => holder.instance === db.instance)) {
@@ -261,7 +277,7 @@ async function warnOfSelfDeadlock(db: Hawser, path: string, name: string, signal
   }
 }
 
-async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
+async function open(db: LeaseConnection, name: string, ttl: number): Promise<Hold> {
   const held = new Hold(name, ttl);
   held.lease = random(16);
   const sent = now();
@@ -276,7 +292,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
  * Releases a claim or lock, or stops waiting for it. If no node responds, the lease expires after
  * its TTL.
  */
-export async function release(db: Hawser, held: Hold): Promise<void> {
+export async function release(db: LeaseConnection, held: Hold): Promise<void> {
   held.lose(releasedReason); // abort the signal before another process can become the owner
   if (!held.lease) return;
   db.keeper.remove(held);

@@ -4,9 +4,8 @@
 // Logs why an agent moved to another process, in both processes.
 
 import type { HawserError } from "../base/errors.js";
-import type { Owned } from "../store/agent.js";
 import { hang } from "./hang.js";
-import { releasedReason } from "./lease.js";
+import { type Hold, type LeaseConnection, releasedReason } from "./lease.js";
 
 /** The timeout of each lookup, in ms. Logging must not delay the agent. */
 const timeout = 2000;
@@ -15,6 +14,15 @@ const timeout = 2000;
  * the renewals stopped.
  */
 const lookback = 10_000;
+
+/** The owner of an agent. */
+interface Owner {
+  db: LeaseConnection;
+  name: string;
+  hold: Hold;
+  signal: AbortSignal;
+  stop: AbortSignal;
+}
 
 /** An entry of the cluster's history. */
 interface Moment {
@@ -29,7 +37,7 @@ interface Moment {
 /**
  * Logs the loss of a claim as soon as it happens, because a step that hangs never notices the loss.
  */
-export function logLoss({ hold, signal }: Owned, log: (message: string) => void): void {
+export function logLoss({ hold, signal }: Owner, log: (message: string) => void): void {
   signal.addEventListener("abort", () => {
     const { detail } = signal.reason as HawserError;
     const problem = detail.includes("no progress") ? "" : hang(hold.detector.silence);
@@ -38,7 +46,7 @@ export function logLoss({ hold, signal }: Owned, log: (message: string) => void)
 }
 
 /** Logs why the previous owner lost the agent, unless that owner released it. */
-export async function logTakeover({ db, hold, name, stop }: Owned, log: (message: string) => void): Promise<void> {
+export async function logTakeover({ db, hold, name, stop }: Owner, log: (message: string) => void): Promise<void> {
   if (hold.epoch <= 1 || !hold.lease) return;
   const history = async (since: string | undefined, until?: string) => {
     const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });

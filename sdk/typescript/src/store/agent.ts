@@ -1,19 +1,17 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { answers } from "../agents/question.js";
 import { base64, hex, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels } from "../base/wake.js";
-import type { Hawser } from "../client/client.js";
 import { deltaType } from "../codec/delta.js";
 import type { IfChanged } from "../codec/recorded.js";
 import { SaveCache } from "../codec/save-cache.js";
 import { decode, type Encoded, encode, json } from "../codec/state.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "../leases/lease.js";
+import { inEffect } from "../tasks/watched.js";
 import { type Answer, type Call, timeFor } from "../transport/http.js";
-import { inEffect } from "../workers/health.js";
 import { type Saving, type Sending, saveAll } from "./batch.js";
 import {
   type AnyEffectOptions,
@@ -23,7 +21,8 @@ import {
   resolutionOf,
   runOnce,
 } from "./effect.js";
-import { Message } from "./message.js";
+import type { StoreConnection } from "./handle.js";
+import { answers, Message } from "./message.js";
 import { type FollowStreamOptions, followStream, type StreamEvent, type StreamURL, signStream } from "./stream-reader.js";
 
 // A save searches the previous state for matching bytes to build a delta only if the state has at
@@ -77,7 +76,7 @@ export class Agent {
   /** The name of the agent. */
   readonly name: string;
   /** @internal */
-  readonly db: Hawser;
+  readonly db: StoreConnection;
   /** @internal Extra time in ms that a node may take to restore the state. */
   loadTime = 0;
   /** @internal */
@@ -90,7 +89,7 @@ export class Agent {
   #taken = 0;
 
   /** @internal */
-  constructor(db: Hawser, name: string) {
+  constructor(db: StoreConnection, name: string) {
     if (typeof name !== "string") throw new TypeError(`the agent name must be a string, not ${name}`);
     this.db = db;
     this.name = db.nameOf(name);
@@ -529,7 +528,7 @@ export class Owned extends Agent {
   byTxn: [version: number, lastSave: number];
 
   /** @internal */
-  constructor(db: Hawser, held: Hold) {
+  constructor(db: StoreConnection, held: Hold) {
     super(db, held.name);
     this.setBase(held.version?.version ?? 0, held.seen);
     this.hold = held;

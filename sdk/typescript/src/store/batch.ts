@@ -4,12 +4,12 @@
 // Atomic batches: saves of several agents, with the messages that they consume and send.
 
 import { type Bytes, hex, join, random, sha256 } from "../base/bytes.js";
-import { corrupt, HawserError, hasCode, type Problem } from "../base/errors.js";
+import { corrupt, HawserError, type Problem } from "../base/errors.js";
 import type { Version, VersionRef } from "../base/version.js";
-import type { Hawser } from "../client/client.js";
 import { apply } from "../codec/delta.js";
-import { decodeJson, type Encoded, encode, isJson } from "../codec/state.js";
-import type { Agent, LoadOptions } from "./agent.js";
+import { decodeJson, type Encoded, isJson } from "../codec/state.js";
+import type { Connection } from "../transport/connection.js";
+import type { Handle } from "./handle.js";
 import { partOf } from "./message.js";
 
 /** A message to another agent. */
@@ -26,7 +26,7 @@ export interface Saving extends Encoded {
 }
 
 /** Saves all agents atomically. */
-export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<Version[]> {
+export async function saveAll(db: Connection, savings: [Handle, Saving][]): Promise<Version[]> {
   const parts = savings.flatMap(([agent, { data, type, labels, schema, consume, send }]) => {
     const head = {
       agent: agent.name,
@@ -58,7 +58,7 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
  * Loads states, and returns `undefined` for each missing state. Callers should list the versions of
  * one agent together, oldest first, so that the node can send deltas.
  */
-export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown[]> {
+export async function loadAll(db: Connection, wanted: VersionRef[]): Promise<unknown[]> {
   if (wanted.length === 0) return [];
   const get = wanted.map((ref) => (ref.namespace ? ref : { ...ref, agent: db.nameOf(ref.agent) }));
   const { body } = await db.call("POST", "states", { body: JSON.stringify({ get, deltas: true }) });
@@ -104,68 +104,4 @@ function partAt(body: Bytes, at: number): Part {
   if (begin > 0 && end <= body.length) return { ...head, begin, end };
   const problem: Problem = { code: "unavailable", retry: "backoff", detail: "the response ended before all states" };
   return { ...head, problem, begin, end: body.length };
-}
-
-/** The states of agents, which are saved together at the end of `Hawser.transaction`. */
-export class Transaction {
-  readonly #db: Hawser;
-  readonly #agents = new Map<string, Promise<Agent>>();
-  readonly #states = new Map<string, unknown>();
-
-  /** @internal */
-  constructor(db: Hawser) {
-    this.#db = db;
-  }
-
-  /**
-   * Returns an agent's state, or `default` if it has none. Changes to the returned object are
-   * saved. A second call returns the same object.
-   */
-  async load<T = unknown>(name: string, options: Pick<LoadOptions<T>, "default"> = {}): Promise<T> {
-    await this.#open(name);
-    if (!this.#states.has(name)) {
-      if (options.default === undefined) await this.#db.agent(name).load(); // the agent does not exist, so this call throws not_found
-      this.#states.set(name, options.default);
-    }
-    return this.#states.get(name) as T;
-  }
-
-  /** Replaces the state that is saved for an agent at the end of the transaction. */
-  async save(name: string, state: unknown): Promise<void> {
-    await this.#open(name); // load the agent, because the save needs its current version as the precondition
-    this.#states.set(name, state);
-  }
-
-  /** Loads an agent on first use. */
-  #open(name: string): Promise<Agent> {
-    let opened = this.#agents.get(name);
-    if (!opened) {
-      opened = this.#load(name);
-      this.#agents.set(name, opened);
-    }
-    return opened;
-  }
-
-  async #load(name: string): Promise<Agent> {
-    const agent = this.#db.agent(name);
-    try {
-      this.#states.set(name, await agent.load());
-    } catch (error) {
-      if (!hasCode(error, "not_found")) throw error;
-    }
-    return agent;
-  }
-
-  /**
-   * @internal Saves all states, unless another writer has saved one of the agents since it was
-   *   loaded.
-   */
-  async commit(): Promise<void> {
-    const savings: [Agent, Saving][] = [];
-    for (const [name, agent] of this.#agents) {
-      const opened = await agent;
-      if (this.#states.has(name)) savings.push([opened, encode(this.#states.get(name))]);
-    }
-    if (savings.length > 0) await saveAll(this.#db, savings);
-  }
 }

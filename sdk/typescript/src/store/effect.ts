@@ -4,12 +4,12 @@
 // Effects: external calls that must not happen twice.
 
 import { random } from "../base/bytes.js";
-import { HawserError, hasCode, invalid } from "../base/errors.js";
+import { HawserError, hasCode, invalid, NotDone } from "../base/errors.js";
 import type { Recorded } from "../codec/recorded.js";
 import { decodeResult, encodeResult, unpack } from "../codec/result.js";
 import { decodeJson, stringify } from "../codec/state.js";
-import { sleep } from "../transport/http.js";
-import type { Agent } from "./agent.js";
+import { sleep } from "../tasks/waits.js";
+import type { Handle } from "./handle.js";
 import { payloadOf } from "./message.js";
 import { type Receipt, Receipts } from "./receipt.js";
 import { EffectStream } from "./turn-stream.js";
@@ -46,7 +46,7 @@ export interface ParsedEffectOptions<T, R = unknown> extends EffectOptions {
 export type AnyEffectOptions = EffectOptions & { parse?: (recorded: never) => unknown };
 
 /** Maps each error with the code `effect_unknown` to its effect. */
-export const unknownEffects = new WeakMap<object, { agent: Agent; id: string }>();
+export const unknownEffects = new WeakMap<object, { agent: Handle; id: string }>();
 
 /** The outcome of an effect, as determined by an operator or a program. */
 export interface Resolution {
@@ -67,14 +67,6 @@ export function resolutionOf(state: string, { reason, result, force }: Resolutio
   return { reason, force, result: text };
 }
 
-/**
- * Thrown by an effect's function to report that the call did not happen and must not be retried.
- */
-export class NotDone extends Error {
-  /** The name of the class. */
-  override readonly name = "NotDone";
-}
-
 /** The journal entry of an effect. */
 interface Effect {
   /** Whether the caller should now run the effect's function. */
@@ -89,7 +81,7 @@ interface Effect {
 
 /** Returns an effect's recorded result, and makes the call first if the journal has none. */
 export async function runOnce(
-  agent: Agent,
+  agent: Handle,
   id: string,
   call: (key: string) => unknown,
   options: AnyEffectOptions,
@@ -111,7 +103,7 @@ export async function runOnce(
 
 /** One attempt at an effect. */
 class Attempt {
-  readonly #agent: Agent;
+  readonly #agent: Handle;
   readonly #id: string;
   readonly #options: EffectOptions;
   readonly #receipt: Receipt;
@@ -121,7 +113,7 @@ class Attempt {
    */
   readonly #fence: Record<string, string>;
 
-  constructor(agent: Agent, id: string, options: EffectOptions, receipt: Receipt) {
+  constructor(agent: Handle, id: string, options: EffectOptions, receipt: Receipt) {
     this.#agent = agent;
     this.#id = id;
     this.#options = options;

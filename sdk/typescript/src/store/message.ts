@@ -4,8 +4,10 @@
 import { type Bytes, base64, fromBase64, random } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import { labelHeader, type VersionRef } from "../base/version.js";
-import type { Hawser } from "../client/client.js";
 import { decode, encode, json } from "../codec/state.js";
+import type { Connection } from "../transport/connection.js";
+
+export const answers = "hawser.answers"; // the label of an answer: the id of the question
 
 /** A message in the HTTP API's format. */
 interface WireMessage {
@@ -79,12 +81,12 @@ const isGap = (error: unknown) => error instanceof HawserError && error.detail.i
 
 /** Sends messages in order and exactly once, despite retries. */
 export class Sender {
-  readonly #db: Hawser;
+  readonly #db: Connection;
   #session = "";
   #sequence = 0;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(db: Hawser) {
+  constructor(db: Connection) {
     this.#db = db;
   }
 

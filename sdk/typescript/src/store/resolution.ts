@@ -5,12 +5,13 @@
 
 import { HawserError } from "../base/errors.js";
 import { causes } from "../base/transient.js";
-import type { Agent, Owned } from "./agent.js";
+import type { Owned } from "./agent.js";
 import { unknownEffects } from "./effect.js";
+import type { Handle } from "./handle.js";
 
 /** An effect with an unknown outcome. */
 export interface UnknownEffect {
-  agent: Agent;
+  agent: Handle;
   id: string;
 }
 

@@ -5,9 +5,9 @@
 
 import { HawserError, invalid } from "../base/errors.js";
 import { json } from "../codec/state.js";
-import { sleep } from "../transport/http.js";
+import { sleep } from "../tasks/waits.js";
 import { serverEvents } from "../transport/sse.js";
-import type { Agent } from "./agent.js";
+import type { Handle } from "./handle.js";
 
 const silence = 45_000; // idle timeout in ms; a node sends a comment every 15 s
 const minPause = 50; // ms before reconnecting
@@ -51,7 +51,7 @@ export interface StreamURL {
 }
 
 /** Yields the events of an agent's stream, and reconnects after the last event if a connection breaks. */
-export async function* followStream(agent: Agent, options: FollowStreamOptions): AsyncGenerator<StreamEvent> {
+export async function* followStream(agent: Handle, options: FollowStreamOptions): AsyncGenerator<StreamEvent> {
   if (typeof options !== "object") throw invalid("followStream takes an options object; write followStream({ after: id })");
   const { signal } = options;
   let after = options.after ?? undefined;
@@ -80,7 +80,7 @@ export async function* followStream(agent: Agent, options: FollowStreamOptions):
 }
 
 /** Requests a signed URL that is valid for `options.ttl` ms. */
-export async function signStream(agent: Agent, options: { ttl?: number }): Promise<StreamURL> {
+export async function signStream(agent: Handle, options: { ttl?: number }): Promise<StreamURL> {
   if (typeof options !== "object") throw invalid("signStream takes an options object; write signStream({ ttl: ms })");
   const { ttl = 3_600_000 } = options;
   const body = JSON.stringify({ ttl_ms: checkedTtl("ttl", ttl, 7) });

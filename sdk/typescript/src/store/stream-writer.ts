@@ -6,8 +6,8 @@
 import { random } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import { json, stringify } from "../codec/state.js";
-import { sleep } from "../transport/http.js";
-import type { Owned } from "./agent.js";
+import { sleep } from "../tasks/waits.js";
+import type { OwnedHandle } from "./handle.js";
 
 const maxValueBytes = 64 << 10;
 const maxAppendBytes = 256 << 10;
@@ -67,7 +67,7 @@ export class Halves {
  * `check`, `drain` and `flush` throw that error.
  */
 export class StreamWriter {
-  readonly #own: Owned;
+  readonly #own: OwnedHandle;
   readonly #warn: (message: string) => void;
   readonly #id = random(16);
   #sequence = 0;
@@ -88,7 +88,7 @@ export class StreamWriter {
   /** The callbacks of the calls that wait for the result of the next append. */
   #waiting: (() => void)[] = [];
 
-  constructor(own: Owned, warn: (message: string) => void) {
+  constructor(own: OwnedHandle, warn: (message: string) => void) {
     this.#own = own;
     this.#warn = warn;
   }

@@ -6,7 +6,7 @@
 import type { AsyncLocalStorage } from "node:async_hooks";
 import { random } from "../base/bytes.js";
 import { builtin } from "../base/runtime.js";
-import type { Owned } from "./agent.js";
+import type { OwnedHandle } from "./handle.js";
 import { encodeChunk, Halves, StreamWriter } from "./stream-writer.js";
 
 const streamedLabel = "hawser.streamed"; // a save with this label commits the chunks of the attempt that the label names
@@ -17,7 +17,7 @@ const currentEffect: AsyncLocalStorage<EffectStream> | undefined =
 /** Maps each agent handle to its effects in flight. It is used only if `currentEffect` is undefined. */
 const runningEffects = new WeakMap<object, Set<EffectStream>>();
 /** Maps each claim to the writer that its turns share. */
-const writers = new WeakMap<Owned, StreamWriter>();
+const writers = new WeakMap<OwnedHandle, StreamWriter>();
 
 /**
  * The chunks that an effect's function streams during one call. They form a separate step of the
@@ -81,7 +81,7 @@ export class EffectStream {
 
 /** The chunks of one turn. */
 export class TurnStream {
-  readonly #own: Owned;
+  readonly #own: OwnedHandle;
   readonly #warn: (message: string) => void;
   /**
    * The effect, if any, from whose function this agent's run was started. The chunks of the agent's
@@ -103,7 +103,7 @@ export class TurnStream {
   readonly #halves = new Halves();
   #isClosed = false;
 
-  constructor(own: Owned, warn: (message: string) => void) {
+  constructor(own: OwnedHandle, warn: (message: string) => void) {
     this.#own = own;
     this.#warn = warn;
   }

@@ -4,8 +4,9 @@
 // Watches cluster events, using server-sent events.
 
 import { HawserError } from "../base/errors.js";
-import type { Hawser } from "../client/client.js";
-import { type Answer, sleep } from "../transport/http.js";
+import { sleep } from "../tasks/waits.js";
+import type { Connection } from "../transport/connection.js";
+import type { Answer } from "../transport/http.js";
 import { serverEvents } from "../transport/sse.js";
 
 const silence = 15_000; // idle timeout in ms; a node sends heartbeats more often
@@ -54,7 +55,7 @@ export interface WatchOptions {
  * missing events.
  */
 export class Watch implements AsyncIterableIterator<HawserEvent> {
-  readonly #db: Hawser;
+  readonly #db: Connection;
   readonly #query: Record<string, string | undefined>;
   readonly #end = new AbortController();
   #after: string | undefined;
@@ -63,7 +64,7 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
   #last: Promise<unknown> = Promise.resolve();
 
   /** @internal */
-  constructor(db: Hawser, { prefix, kinds, after, signal }: WatchOptions) {
+  constructor(db: Connection, { prefix, kinds, after, signal }: WatchOptions) {
     this.#db = db;
     this.#query = { prefix, kinds: kinds?.join(",") };
     this.#after = after;

@@ -3,11 +3,10 @@
 
 // Retries, timeouts and circuit breakers for calls to models, tools and services.
 
-import { HawserError, invalid } from "../base/errors.js";
+import { HawserError, invalid, NotDone } from "../base/errors.js";
 import { causes, isBusy, notExecuted, retryAfterMs, statusOf, verdict } from "../base/transient.js";
-import { NotDone } from "../store/effect.js";
-import { sleep } from "../transport/http.js";
-import { waiting } from "../workers/health.js";
+import { sleep, unlessAborted } from "./waits.js";
+import { waiting } from "./watched.js";
 
 /** Options for a `CallPolicy`. */
 export interface CallPolicyOptions {
@@ -165,16 +164,6 @@ export async function checked<T>(work: () => Promise<T> | T): Promise<T> {
   if (!(result instanceof Response && isBusy(result.status))) return result;
   result.body?.cancel().catch(() => {});
   throw Object.assign(new Error(`HTTP ${result.status}`), { response: result });
-}
-
-/** Waits for a promise, and rejects if the signal aborts first. */
-export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const stop = () => reject(signal.reason);
-    signal.addEventListener("abort", stop, { once: true });
-    if (signal.aborted) stop();
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", stop));
-  });
 }
 
 /** Reports whether an error means that the target is healthy and a retry would fail too. */

@@ -5,9 +5,11 @@
 
 import { type Bytes, latin1, random } from "../base/bytes.js";
 import { HawserError, invalid, type Problem } from "../base/errors.js";
+import { codeOf, refusals } from "../base/network.js";
 import { delayIn } from "../base/retry-after.js";
 import { variable } from "../base/runtime.js";
 import { parse } from "../codec/state.js";
+import { sleep } from "../tasks/waits.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { Folder, type FolderSettings } from "./folder.js";
 import { piece, send } from "./send.js";
@@ -61,20 +63,6 @@ export interface Answer {
   /** Parses the body as JSON. */
   json(): unknown;
 }
-
-export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
-  new Promise((resolve, reject) => {
-    const stop = () => {
-      clearTimeout(timer);
-      reject(signal?.reason);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener("abort", stop);
-      resolve();
-    }, ms);
-    signal?.addEventListener("abort", stop, { once: true });
-    if (signal?.aborted) stop();
-  });
 
 /** The settings that another thread needs to call the same nodes with the same credentials. */
 export interface Settings extends CredentialSettings {
@@ -509,25 +497,13 @@ function errorOf(answer: Answer): HawserError {
   return new HawserError({ code: "outcome_unknown", retry: "same-id", detail });
 }
 
-const refusals = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "EHOSTUNREACH", "ENETUNREACH", "UND_ERR_CONNECT_TIMEOUT"];
 const certificateError = /^(ERR_TLS_CERT_|CERT_|UNABLE_TO_(VERIFY|GET)_)|SELF_SIGNED_CERT/;
-const losses = ["ECONNRESET", "EPIPE", "ETIMEDOUT", "UND_ERR_SOCKET", "UND_ERR_HEADERS_TIMEOUT", "UND_ERR_BODY_TIMEOUT"];
 
 /** Reports whether the connection failed, so that nothing was sent. Browsers do not expose this. */
 function isRefusal(cause: unknown): boolean {
   const { message } = ((cause as Error).cause as Error) ?? {};
   if (certificateError.test(codeOf(cause))) return true; // the handshake failed before the request was sent
   return refusals.includes(codeOf(cause)) || /client error \(Connect\)/.test(message); // Deno has no codes
-}
-
-/** Reports whether an error from any library is a network failure. */
-export function isNetworkError(error: unknown): boolean {
-  return [...refusals, ...losses].includes(codeOf(error)) || (error instanceof TypeError && /^fetch failed/i.test(error.message));
-}
-
-function codeOf(error: unknown): string {
-  const { code, cause } = error as { code?: string; cause?: { code?: string; errors?: { code?: string }[] } };
-  return code ?? cause?.code ?? cause?.errors?.[0]?.code ?? "";
 }
 
 function reasonOf(cause: unknown): string {

@@ -7,13 +7,11 @@ import { fromBase64, random } from "../base/bytes.js";
 import { HawserError, hasCode } from "../base/errors.js";
 import { retryAfterMs } from "../base/transient.js";
 import type { Version } from "../base/version.js";
-import type { Hawser } from "../client/client.js";
 import type { Encoded } from "../codec/state.js";
-import { Hold, longPoll, release } from "../leases/lease.js";
+import { Hold, type LeaseConnection, longPoll, release } from "../leases/lease.js";
 import { now } from "../leases/lease-times.js";
 import { Message } from "../store/message.js";
-import { unlessAborted } from "../tasks/calls.js";
-import { sleep } from "../transport/http.js";
+import { sleep, unlessAborted } from "../tasks/waits.js";
 
 const maxClaims = 64; // agents per call
 const testClockHeader = "Test-Clock"; // the time of a node that has a test clock, in ms since 1970
@@ -77,7 +75,7 @@ export interface DueOptions {
 }
 
 /** Handles the due agents below a prefix until the signal aborts, and waits for the running handlers. */
-export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
+export async function claimDue(db: LeaseConnection, options: DueOptions): Promise<void> {
   const { concurrency, signal, grace } = options;
   const running = new Map<Hold, Promise<void>>();
   const asking = new Map<Hold, number>(); // the open questions of each handler that waits for an answer
@@ -140,7 +138,7 @@ export async function claimDue(db: Hawser, options: DueOptions): Promise<void> {
  * the prefix into the queue.
  */
 export async function claimOnce(
-  db: Hawser,
+  db: LeaseConnection,
   { prefix, wakeLabel, ttl, signal }: Pick<DueOptions, "prefix" | "wakeLabel" | "ttl"> & { signal?: AbortSignal | undefined },
   count: number,
   only?: { topics: string[]; wait: number },
@@ -181,7 +179,7 @@ export async function claimOnce(
 }
 
 /** Makes a claimed agent due after a delay in ms, and not earlier. */
-export async function postpone(db: Hawser, hold: Hold, delay: number): Promise<void> {
+export async function postpone(db: LeaseConnection, hold: Hold, delay: number): Promise<void> {
   if (hold.left <= 0) return;
   const body = JSON.stringify({
     agent: hold.name,
@@ -191,7 +189,7 @@ export async function postpone(db: Hawser, hold: Hold, delay: number): Promise<v
   await db.call("POST", "queues/postpone", { body, timeout: hold.ttl }).catch(() => {}); // on failure, the agent is due sooner
 }
 
-async function handle(db: Hawser, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
+async function handle(db: LeaseConnection, options: DueOptions, grant: Grant, beginAsking: () => () => void): Promise<void> {
   const { hold } = grant;
   try {
     const delay = options.signal?.aborted || hold.left <= 0 ? undefined : await options.handle(grant, beginAsking);

@@ -3,14 +3,14 @@
 
 // Health checks, health reports about agents, and Kubernetes probes.
 
-import type { AsyncLocalStorage } from "node:async_hooks";
 import type { AddressInfo } from "node:net";
 import { builtin } from "../base/runtime.js";
 import { scrub } from "../base/scrub.js";
 import { HangDetector, hang, rule } from "../leases/hang.js";
 import { type Hold, hold } from "../leases/lease.js";
 import type { Agent } from "../store/agent.js";
-import { sleep } from "../transport/http.js";
+import { sleep } from "../tasks/waits.js";
+import { watched } from "../tasks/watched.js";
 
 /**
  * A health check of this process. It fails by throwing or returning false. It may return a number,
@@ -108,7 +108,6 @@ class CheckRunner {
 }
 
 const running = new Set<HealthMonitor>();
-let current: AsyncLocalStorage<HangDetector> | undefined;
 
 /** The health of an agent in this process, for reports to the cluster and for probes. */
 export class HealthMonitor {
@@ -143,8 +142,7 @@ export class HealthMonitor {
     const ended = Promise.allSettled(this.#isDefault ? [...loops, this.#reportWhileHung(stop.signal)] : loops);
     running.add(this);
     try {
-      if (builtin) current ??= new (builtin("node:async_hooks").AsyncLocalStorage)();
-      return await (current ? current.run(this.detector, work) : work());
+      return await watched(this.detector, work);
     } finally {
       running.delete(this);
       stop.abort();
@@ -205,19 +203,6 @@ export class HealthMonitor {
       while (this.#isStuck && held.left > 0 && (await claimants()) === 1) await sleep(1000, signal);
     });
   }
-}
-
-/** Suspends hang detection for the calling step, if any, during work that has its own timeout. */
-export function waiting<T>(work: () => Promise<T>): Promise<T> {
-  return current?.getStore()?.during("wait", work) ?? work();
-}
-
-/**
- * Runs `work` as an effect. If a step is the caller, the longer hang limit for effects applies to
- * that step meanwhile.
- */
-export function inEffect<T>(work: () => Promise<T>): Promise<T> {
-  return current?.getStore()?.during("effect", work) ?? work();
 }
 
 /**

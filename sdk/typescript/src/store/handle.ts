@@ -1,0 +1,33 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The views of `Hawser`, `Agent` and `Owned` for the modules that those classes import. The classes
+// document the members.
+
+import type { Bytes } from "../base/bytes.js";
+import type { Hold, LeaseConnection } from "../leases/lease.js";
+import type { Sender } from "./message.js";
+
+/** A connection through which agents are read and written. */
+export interface StoreConnection extends LeaseConnection {
+  readonly sender: Sender;
+  readonly sendsDeltas: boolean;
+  readonly isLocal: boolean;
+  readonly streamTtl: number | undefined;
+}
+
+/** A handle to an agent. */
+export interface Handle {
+  readonly name: string;
+  readonly db: StoreConnection;
+  fence(): Record<string, string>;
+  condition(): object;
+  setBase(head: number, seen?: string | null, state?: Bytes): void;
+}
+
+/** A handle to an agent that this process owns. */
+export interface OwnedHandle extends Handle {
+  readonly hold: Hold;
+  readonly signal: AbortSignal;
+  check(): void;
+}
