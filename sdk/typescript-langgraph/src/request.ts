@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { type CheckpointPendingWrite, ERROR, INTERRUPT, RESUME } from "@langchain/langgraph-checkpoint";
-import { breakpointsOf, type Side, sides } from "./breakpoints.js";
+import { breakpointsOf, type Side, sides } from "./compat.js";
 import { CannotResume } from "./errors.js";
 import type { Record, Value } from "./record.js";
 

@@ -25,7 +25,7 @@ import {
 import { type Agent, type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
-import { breakpointsOf, exposeBreakpoints, exposeInstalledBreakpoints } from "./breakpoints.js";
+import { breakpointsOf, exposeBreakpoints, exposeInstalledBreakpoints } from "./compat.js";
 import { connect } from "./connection.js";
 import { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
 import {
