@@ -1,12 +1,54 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Gives the checkpointer access to the breakpoints of a run. LangGraph.js removes them from the
-// config before it calls a checkpointer or a callback, so this module wraps the method that does so.
+// Every use of the private parts of LangGraph.js.
+//
+// Tested with @langchain/langgraph 1.7.5, @langchain/core 1.5.1.
+//
+// - LangGraph removes a run's breakpoints from the config before it calls a checkpointer or a
+//   callback, so this module wraps the method that does so. A probe first checks that method.
+// - LangGraph does not report whether a run resumes or has work left, so the saver reads config
+//   keys and channel names that LangGraph does not export.
 
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { Pregel as Installed } from "@langchain/langgraph/pregel";
+import { uuid5 } from "@langchain/langgraph-checkpoint";
 import { CannotResume } from "./errors.js";
+
+/** The config key that makes a subgraph ignore its input, and continue from its checkpoint. */
+export const resumingKey = "__pregel_resuming";
+/** The config key with the answers by the ids of their interrupts. */
+export const resumeMapKey = "__pregel_resume_map";
+/** A key in a subgraph's config when the thread resumes from an old checkpoint. */
+export const replaysKey = "__pregel_replay_state";
+/** Matches the config keys that LangGraph or the saver sets, and not the caller. */
+export const internalKey = /^(__pregel_|__hawser_|(checkpoint_(id|ns|map)|langgraph_(step|node|triggers|path|checkpoint_ns))$)/;
+/** The key with which the serializer wraps plain data that resembles a serialized object. */
+export const escapedKey = "__lc_escaped__";
+
+/** The channel, and the node, that receives a graph's input. */
+export const startChannel = "__start__";
+/** Begins the name of a channel that starts a node. */
+export const branchPrefix = "branch:to:";
+/** Begins the name of a channel that starts a node after several others. */
+export const joinPrefix = "join:";
+/** Begins the names of the channels that a failed task writes. */
+export const errorPrefix = "__error";
+/** The channel that a failed task writes if its node has an error handler. */
+export const handledErrorChannel = "__error_source_node__";
+
+/** The task of the writes of a `Command`. */
+export const nullTask = "00000000-0000-0000-0000-000000000000";
+
+/** Returns the task that writes a run's input to a checkpoint. */
+export function inputTask(checkpointId: string): string {
+  return uuid5("__input__", checkpointId);
+}
+
+/** Reports whether another task has called the task with this path. */
+export function isCalledTask(path: string): boolean {
+  return path.split("__pregel_").length > 2;
+}
 
 export const sides = ["before", "after"] as const;
 export type Side = (typeof sides)[number];
@@ -46,7 +88,7 @@ export class Breakpoints {
   /** Adds breakpoints to a run that has not begun. It throws `CannotResume` if the graph lacks one of the nodes. */
   add(side: Side, names: string[]): void {
     const list = this.#lists[side];
-    for (const name of names.includes("*") ? Object.keys(this.#nodes).filter((name) => name !== "__start__") : names) {
+    for (const name of names.includes("*") ? Object.keys(this.#nodes).filter((name) => name !== startChannel) : names) {
       if (!(name in this.#nodes)) {
         throw new CannotResume(
           `the run has a breakpoint at the node ${JSON.stringify(name.slice(0, 100))}, which the graph no longer has`,

@@ -11,14 +11,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { RunnableConfig } from "@langchain/core/runnables";
-import {
-  type Checkpoint,
-  type CheckpointTuple,
-  INTERRUPT,
-  maxChannelVersion,
-  RESUME,
-  uuid5,
-} from "@langchain/langgraph-checkpoint";
+import { type Checkpoint, type CheckpointTuple, INTERRUPT, maxChannelVersion, RESUME } from "@langchain/langgraph-checkpoint";
+import { inputTask, nullTask, resumeMapKey, resumingKey } from "./compat.js";
 import { CannotResume, ConcurrentRun } from "./errors.js";
 import { answeredLabel } from "./questions.js";
 import type { Record, Value } from "./record.js";
@@ -27,7 +21,6 @@ import {
   type Codec,
   isById,
   loadRequest,
-  nullTask,
   type Request,
   requestOf,
   restore,
@@ -49,8 +42,6 @@ export const resumedLabel = "resumed";
  */
 export const unapprovedChannel = "__hawser_unapproved";
 
-const resumingKey = "__pregel_resuming";
-const resumeMapKey = "__pregel_resume_map";
 const scopeKey = Symbol("hawserdb scope");
 
 /** One call of a graph or subgraph. LangGraph passes it in the config to each save, and to the graph's subgraphs. */
@@ -227,7 +218,7 @@ export class Execution {
 
   /** Reports whether the writes of a task make an existing checkpoint part of this call's request. */
   continues(id: string, task: string): boolean {
-    return id === this.#origin && (task === nullTask || (!this.#savesCommand && task !== uuid5("__input__", id)));
+    return id === this.#origin && (task === nullTask || (!this.#savesCommand && task !== inputTask(id)));
   }
 }
 

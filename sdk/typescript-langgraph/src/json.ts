@@ -6,6 +6,7 @@
 // other than plain data and messages.
 
 import * as messages from "@langchain/core/messages";
+import { escapedKey } from "./compat.js";
 
 type Class = { new (fields: object): object; prototype: object };
 
@@ -16,7 +17,7 @@ const classes = new Map(
 // LangGraph's serializer marks each serialized object with the key "lc". The patterns below cannot
 // match inside a JSON string, because quotes are escaped there.
 const message = `1,"type":"constructor","id":\\["langchain_core","messages","(?:${[...classes.keys()].join("|")})"\\],"kwargs":{`;
-const others = new RegExp(`"lc":(?!${message}|2,"type":"undefined"})|"__lc_escaped__"`);
+const others = new RegExp(`"lc":(?!${message}|2,"type":"undefined"})|"${escapedKey}"`);
 
 const maxLength = 200; // the longest span of characters that the pattern examines
 const minCachedSize = 4096; // minimum size in bytes of a value that is cached

@@ -8,18 +8,15 @@ import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import { type CheckpointPendingWrite, ERROR, INTERRUPT, RESUME } from "@langchain/langgraph-checkpoint";
-import { breakpointsOf, type Side, sides } from "./compat.js";
+import { breakpointsOf, errorPrefix, internalKey, nullTask, type Side, sides } from "./compat.js";
 import { CannotResume } from "./errors.js";
 import type { Record, Value } from "./record.js";
 
 /** The key in the config of a resumed run that holds the id of its request. */
 export const resumedKey = "__hawser_request";
-/** The task of the writes of a `Command`. */
-export const nullTask = "00000000-0000-0000-0000-000000000000";
 
 const sections = ["configurable", "metadata"] as const;
 const options = { recursion_limit: "recursionLimit", max_concurrency: "maxConcurrency", run_name: "runName" } as const;
-const internal = /^(__pregel_|__hawser_|(checkpoint_(id|ns|map)|langgraph_(step|node|triggers|path|checkpoint_ns))$)/;
 const secret = /^__|key|token|secret|password|auth|credential|cookie/i; // includes LangGraph's words for traces
 const maxDepth = 16; // of nested arrays and objects
 
@@ -76,7 +73,7 @@ export async function requestOf(given: RunConfig, codec: Codec): Promise<Request
   for (const [name, option] of Object.entries(options)) if (given[option]) config[name] = given[option];
   for (const section of sections) {
     for (const [key, value] of Object.entries(given[section] ?? {})) {
-      if (value === undefined || internal.test(key) || (section === "metadata" && key === "thread_id")) continue;
+      if (value === undefined || internalKey.test(key) || (section === "metadata" && key === "thread_id")) continue;
       const isPlain = !key.startsWith("__") && isData(value, maxDepth, secret.test(key));
       if (isPlain && (typeof value !== "object" || (await survives(codec, value)))) {
         config[section] = { ...config[section], [key]: value };
@@ -197,7 +194,7 @@ export function unusedAnswers({ answers = {} }: Request, writes: CheckpointPendi
 
 /** Returns the task and the id of each interrupt whose task has not finished. */
 function questions(writes: CheckpointPendingWrite[]): { task: string; id: string }[] {
-  const outputs = writes.filter(([, channel]) => channel !== INTERRUPT && channel !== RESUME && !channel.startsWith("__error"));
+  const outputs = writes.filter(([, channel]) => channel !== INTERRUPT && channel !== RESUME && !channel.startsWith(errorPrefix));
   const finished = new Set(outputs.map(([task]) => task));
   const asked = writes.filter(([task, channel]) => channel === INTERRUPT && !finished.has(task));
   return asked.flatMap(([task, , value]) => [value].flat().map((each) => ({ task, id: (each as { id?: string })?.id ?? "" })));

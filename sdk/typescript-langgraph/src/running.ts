@@ -6,6 +6,7 @@
 // label stops counting after a timeout.
 
 import { type Checkpoint, ERROR, INTERRUPT, RESUME, TASKS } from "@langchain/langgraph-checkpoint";
+import { branchPrefix, joinPrefix, startChannel } from "./compat.js";
 import type { Record } from "./record.js";
 import type { ThreadLog } from "./thread-log.js";
 
@@ -30,12 +31,12 @@ export async function runEnded(log: ThreadLog): Promise<void> {
 /** Reports whether nodes have to run after a checkpoint. */
 export function hasWork({ channel_values: values }: Checkpoint): boolean {
   const hasSends = [values[TASKS] ?? []].flat(2).length > 0;
-  return hasSends || Object.keys(values).some((name) => name === "__start__" || name.startsWith("branch:to:"));
+  return hasSends || Object.keys(values).some((name) => name === startChannel || name.startsWith(branchPrefix));
 }
 
 /** Reports whether nodes may have to run after a checkpoint, including nodes that wait for several others. */
 export function mayHaveWork(checkpoint: Checkpoint): boolean {
-  const joins = Object.entries(checkpoint.channel_values).filter(([name]) => name.startsWith("join:"));
+  const joins = Object.entries(checkpoint.channel_values).filter(([name]) => name.startsWith(joinPrefix));
   return hasWork(checkpoint) || joins.some(([, seen]) => [seen].flat(2).some((node) => typeof node === "string"));
 }
 

@@ -19,13 +19,23 @@ import {
   type PendingWrite,
   type SerializerProtocol,
   TASKS,
-  uuid5,
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
 import { type Agent, type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { optionsOf, ProcessLease, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
-import { breakpointsOf, exposeBreakpoints, exposeInstalledBreakpoints } from "./compat.js";
+import {
+  branchPrefix,
+  breakpointsOf,
+  exposeBreakpoints,
+  exposeInstalledBreakpoints,
+  handledErrorChannel,
+  inputTask,
+  isCalledTask,
+  joinPrefix,
+  nullTask,
+  replaysKey,
+} from "./compat.js";
 import { connect } from "./connection.js";
 import { CannotResume, CheckpointGone, ConcurrentRun } from "./errors.js";
 import {
@@ -43,7 +53,7 @@ import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
 import { idOf, locationAt, locationOf, many, short, ThreadLocation } from "./location.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./questions.js";
 import { type History, type Record, type Value, type Write, withWrites } from "./record.js";
-import { type Codec, configFor, loadRequest, nullTask, resumedKey } from "./request.js";
+import { type Codec, configFor, loadRequest, resumedKey } from "./request.js";
 import { compiledOf, type Graph, Run, RunHandler, topicsOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
@@ -53,7 +63,6 @@ import { load, readerOf, seal } from "./values.js";
 // The config key that records whether a run started at the newest checkpoint, rather than at an
 // explicitly chosen checkpoint. The key is missing if the thread had no checkpoint.
 const followsKey = "__hawser_follows";
-const replaysKey = "__pregel_replay_state"; // LangGraph sets this key in a subgraph's config when the thread resumes from an old checkpoint
 
 /** Options for `HawserSaver`. */
 export interface HawserSaverOptions {
@@ -412,9 +421,8 @@ export class HawserSaver extends BaseCheckpointSaver {
   async #isOnlyTask(record: Record, path: string): Promise<boolean> {
     const commands = record.writes.filter(({ task }) => task === nullTask).map(({ channel }) => channel);
     const names = [...record.channels.keys(), ...commands];
-    const isCalled = path.split("__pregel_").length > 2; // by another task
-    if (!record.checkpoint || isCalled || names.some((name) => name.startsWith("join:"))) return false;
-    return names.filter((name) => name.startsWith("branch:to:")).length + (await this.#sends(record)).length <= 1;
+    if (!record.checkpoint || isCalledTask(path) || names.some((name) => name.startsWith(joinPrefix))) return false;
+    return names.filter((name) => name.startsWith(branchPrefix)).length + (await this.#sends(record)).length <= 1;
   }
 
   /** Rejects new input while another run is in progress on the thread. */
@@ -440,7 +448,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (!record && id <= log.deleted) return undefined; // drop the writes, because saving them would recreate a deleted thread
       // For a delta channel, LangGraph saves a new run's input as a write before it saves a
       // checkpoint. So check for a concurrent run here too.
-      if (isInProgress(record) && taskId === uuid5("__input__", id)) await this.#admitInput(log);
+      if (isInProgress(record) && taskId === inputTask(id)) await this.#admitInput(log);
       const values = await Promise.all(dumped);
       const added = writes.map(([channel], i): Write => {
         return { task: taskId, index: WRITES_IDX_MAP[channel] ?? i, channel, path: taskPath, value: values[i] as Value };
@@ -450,7 +458,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       log.status.onChange(execution?.run);
       if (execution?.continues(id, taskId) && after.request !== execution.stored) after = { ...after, request: execution.stored };
       const stop = writes.find(([channel]) => channel === INTERRUPT || channel === ERROR);
-      const isHandled = writes.some(([channel]) => channel === "__error_source_node__");
+      const isHandled = writes.some(([channel]) => channel === handledErrorChannel);
       if (stop && !isHandled && log.status.active && id >= log.newest && (await this.#isOnlyTask(after, taskPath))) {
         log.status.stop = { id, labels: { status: stop[0] === ERROR ? "failed" : "waiting" } };
       }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
 import { claimTopics, type DueClaim, leaseOf, mayClaimLater, type ProcessLease } from "hawserdb/adapter";
+import { branchPrefix } from "./compat.js";
 import { CannotResume, ConcurrentRun } from "./errors.js";
 import { contentType, type Value } from "./record.js";
 import { type Codec, configFor, loadRequest } from "./request.js";
@@ -96,7 +97,7 @@ export class Takeover {
     }
     this.checkpoint = record.id;
     this.#request = record.request;
-    this.channels = [...record.channels.keys()].filter((name) => name.startsWith("branch:to:"));
+    this.channels = [...record.channels.keys()].filter((name) => name.startsWith(branchPrefix));
   }
 
   /**

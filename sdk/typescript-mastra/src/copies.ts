@@ -7,6 +7,7 @@
 
 import type { ObservationalMemoryRecord, StorageMessageType, StorageWorkflowRun } from "@mastra/core/storage";
 import { textOfSegment } from "hawserdb/adapter";
+import { renameNestedRuns } from "./compat.js";
 import type { Row } from "./documents.js";
 
 /** Returns the id of the thread, resource or run for which a row was originally written. */
@@ -69,18 +70,4 @@ function adoptObservations(record: ObservationalMemoryRecord, owner: string): Ob
   if (copy.observedMessageIds) copy.observedMessageIds = copied(copy.observedMessageIds);
   for (const chunk of copy.bufferedObservationChunks ?? []) chunk.messageIds &&= copied(chunk.messageIds);
   return { ...copy, scope: "thread", threadId: id };
-}
-
-/**
- * Renames, in place, the nested runs to which a snapshot refers. Otherwise, resuming a copy would
- * resume the original's nested runs.
- */
-function renameNestedRuns(value: unknown, rename: (id: string) => string, parent = "", isId = false): void {
-  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
-  for (const [key, item] of Object.entries(value)) {
-    const holdsId =
-      isId || key === "nestedRunId" || key === "foreachNestedRunIds" || (key === "runId" && parent === "__workflow_meta");
-    if (holdsId && typeof item === "string") Object.assign(value, { [key]: rename(item) });
-    else renameNestedRuns(item, rename, key, holdsId);
-  }
 }
