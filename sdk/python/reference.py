@@ -25,7 +25,7 @@ EXPORTED = (
     "_agents/run",
     "_agents/serve",
     "_store/message",
-    "_store/several",
+    "_store/transaction",
     "_agents/votes",
     "_workers/health",
     "_tasks/calls",

@@ -344,7 +344,7 @@ def test_a_client_warns_once_about_different_clocks_and_saves_by_its_own(db, tru
 
 
 def test_the_estimate_stays_within_the_bounds_of_each_report(hawser):
-    clock, host = ClusterClock(hawser._transport), time.time()
+    clock, host = ClusterClock(hawser._transport._read_clock), time.time()
     clock.observe(1000 * (host - HOUR), now() - 2 * HOUR)  # the slow response does not contradict the host's clock
     assert host - 1 <= clock() < host + SLACK
     before_jump = now() - 1

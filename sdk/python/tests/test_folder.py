@@ -216,7 +216,7 @@ def test_errors_end_an_agent_and_name_the_cause(folder, monkeypatch, binary, mes
         monkeypatch.setenv("HAWSER_BINARY", binary)
     if binary == "":
         monkeypatch.setenv("PATH", str(folder))
-        monkeypatch.setattr(dev, "_installed", lambda: None)
+        monkeypatch.setattr("hawserdb._base.program._installed", lambda: None)
     for call in (lambda: Hawser().agent("a").load(), lambda: Hawser().run("a", print, start={})):
         with pytest.raises(HawserError, match=message) as raised:
             call()

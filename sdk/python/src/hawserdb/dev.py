@@ -5,35 +5,17 @@
 
 from __future__ import annotations
 
-import importlib.metadata
 import os
-import shutil
 import subprocess
 import sys
 
 from ._base.errors import HawserError
+from ._base.program import find_program
 
 
 def binary() -> str:
     """Return the path of the ``hawser`` binary, from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH."""
-    path = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
-    if not path:
-        raise HawserError(
-            "the hawser program is not installed; run `pip install ./sdk/python/server` in a checkout of Hawser, "
-            "or set $HAWSER_BINARY",
-            code="not_found",
-        )
-    return path
-
-
-def _installed() -> str | None:
-    """Return the path of the binary that hawserdb-server has installed, or None."""
-    try:
-        files = importlib.metadata.files("hawserdb-server") or []
-    except importlib.metadata.PackageNotFoundError:
-        return None
-    paths = [file.locate() for file in files if file.stem == "hawser"]
-    return next((str(path) for path in paths if os.path.exists(path)), None)  # noqa: PTH110
+    return find_program()
 
 
 def main() -> None:

@@ -9,7 +9,7 @@ import contextlib
 from urllib.parse import quote, unquote
 
 from .._base.errors import NotFound
-from .._client.client import Hawser
+from .._store.agent import Client
 
 PLAIN = " !$&'()*+,:;=@|~"  # characters that are not escaped, in addition to letters, digits and "_.-"
 
@@ -25,7 +25,7 @@ def text_of(segment: str) -> str:
     return unquote(segment)
 
 
-def savable(hawser: Hawser, name: str) -> str:
+def savable(hawser: Client, name: str) -> str:
     """Return the name under which an agent is saved. TypeScript has the same rule.
 
     Nodes refuse a new name that ends in a space, so that space becomes %20, unless an earlier release has saved the agent.

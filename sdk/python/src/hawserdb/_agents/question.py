@@ -11,16 +11,14 @@ import hashlib
 import math
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import HawserError, Invalid, NotFound
+from .._base.monotonic import now
 from .._base.version import FINISHED, header_of
 from .._codec import state as _state
-from .._leases.hold import now
+from .._store.agent import Owned
 from .._store.message import ANSWER_TO, ANSWERS, Message
-
-if TYPE_CHECKING:
-    from .._store.agent import Owned
 
 POLL_INTERVAL = 5.0  # seconds between two checks that the recipient can still answer
 MAX_CONSUMED = 100  # messages per save

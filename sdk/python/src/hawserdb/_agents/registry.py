@@ -20,16 +20,13 @@ import shlex
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar, cast
 from urllib.parse import quote, unquote
 
 from .._base.errors import Busy, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, Unavailable, VersionGone
 from .._leases.hold import Hold, held
-from .._store.agent import Owned
+from .._store.agent import Client, Owned
 from .._tasks.calls import CallPolicy, Future, Work, as_task, in_thread, is_permanent, on_loop, on_thread, result_of
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
 
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
@@ -64,7 +61,7 @@ class Registration:
 
     def __init__(
         self,
-        db: Hawser,
+        db: Client,
         service: str,
         address: str,
         labels: Mapping[str, str],
@@ -166,7 +163,7 @@ class Registration:
 class Service:
     """A client that calls the healthy instances of a service. All threads and tasks can share it, and it needs no closing."""
 
-    def __init__(self, db: Hawser, name: str, policy: CallPolicy) -> None:
+    def __init__(self, db: Client, name: str, policy: CallPolicy) -> None:
         self.name = name.removesuffix("/")
         self._db, self._policy = db, policy
         self._lock = threading.Lock()  # guards the fields below

@@ -12,10 +12,11 @@ import inspect
 import logging
 import random
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+from typing import Any, Generic, TypeVar, overload
 
 from .._base.errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
 from .._base.errors import Done as Done
+from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._base.transient import is_transient as is_transient
 from .._base.transient import retry_after
@@ -24,9 +25,8 @@ from .._codec import state as _state
 from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import Hold
-from .._leases.lease import now
 from .._leases.takeover import log_loss, log_takeover
-from .._store.agent import Owned
+from .._store.agent import Client, Owned
 from .._store.effect import Policy, Scalar
 from .._store.message import ANSWER_TO, ANSWERS, Message, Messages
 from .._store.resolution import ResolutionWait, unknown_effect
@@ -36,9 +36,6 @@ from .._tasks.waits import Flag, block, can_suspend, resolve
 from .._workers.health import HealthMonitor
 from .question import Questions
 from .votes import TIMEOUT, Prepare, Voter
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
 
 S = TypeVar("S")
 T = TypeVar("T")
@@ -384,7 +381,7 @@ class Runner(Generic[S]):
 
     def __init__(
         self,
-        db: Hawser,
+        db: Client,
         name: str,
         step: Callable[[Turn[S]], object],
         start: S,

@@ -13,9 +13,9 @@ import random
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
+from .._base.monotonic import now
 from .._base.version import FINISHED, Version
 from .._base.wake import QUEUE, WAKE, finite_seconds, millis
-from .._leases.lease import now
 from .._leases.takeover import log_takeover
 from .._store.agent import Owned
 from .._store.message import ANSWERS, NO_MESSAGES, Message, Messages

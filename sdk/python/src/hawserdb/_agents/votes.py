@@ -14,7 +14,7 @@ import secrets
 import threading
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
 from .._base.scrub import scrub
@@ -24,15 +24,13 @@ from .._codec import state as _state
 from .._codec.schema import StateSchema
 from .._codec.unknown import UnknownFields
 from .._leases.hold import LONG_POLL
+from .._store.agent import Owned
 from .._store.message import part_of, payload_of
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import blocking
 from .._tasks.waits import Notifier, Wait
+from .._transport.connection import Connection
 from .._transport.http import Interrupt
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
-    from .._store.agent import Owned
 
 log = logging.getLogger("hawserdb")
 
@@ -68,7 +66,7 @@ class TxnRequest:
 Prepare = Callable[[Any, TxnRequest], Any]
 
 
-async def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
+async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
         raise Invalid(f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
@@ -89,7 +87,7 @@ async def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> d
     return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
 
 
-def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
+def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
     """Return the error for an aborted transaction. It is transient unless a participant rejected the transaction."""
     votes = []
     with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline

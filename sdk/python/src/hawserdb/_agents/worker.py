@@ -11,7 +11,7 @@ import contextlib
 import inspect
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import Invalid, Unavailable
 from .._base.scrub import scrub
@@ -19,15 +19,13 @@ from .._base.transient import is_transient, retry_after
 from .._base.wake import checked_prefix
 from .._codec import state as _state
 from .._leases.takeover import log_loss
+from .._store.agent import Client
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
 from .._workers.queue import Claimer, Grant, checked_grace, postpone
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
 
 STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
 POLL = 0.1  # seconds between two checks for a stop; a signal handler must not set an event on which its own thread waits
@@ -45,7 +43,7 @@ class Worker:
 
     def __init__(
         self,
-        db: Hawser,
+        db: Client,
         prefix: str,
         step: Callable[[Any], object],
         concurrency: int,

@@ -28,9 +28,9 @@ from .._store.agent import Agent, Owned
 from .._store.effect import Policy, Scalar, bind
 from .._store.message import Message
 from .._store.receipt import GRACE_PERIOD
-from .._store.several import Transaction
 from .._store.stream_writer import StreamWriter
 from .._store.streams import StreamEvent, StreamReader
+from .._store.transaction import Transaction
 from .._store.watch import Event, Watch
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import MAX_WORKERS as MAX_WORKERS

@@ -26,10 +26,11 @@ from .._base.setting import parse_addresses
 from .._base.version import AgentInfo, Version
 from .._codec import state as _state
 from .._leases.hold import TTL, Hold, Keeper, held
-from .._store.agent import Agent
+from .._store.agent import Agent, Client
 from .._store.message import Message, Sender
-from .._store.several import Saving, Transaction, save_all
+from .._store.several import Saving, save_all
 from .._store.streams import MAX_STREAM_DAYS, ttl_millis
+from .._store.transaction import Transaction
 from .._store.watch import Watch
 from .._tasks.calls import CallPolicy
 from .._tasks.waits import block, can_suspend
@@ -555,7 +556,7 @@ class Hawser:
         return held(Hold(self, "locks", name, ttl, {"capacity": capacity}), timeout)
 
 
-def client_of(given: Hawser | None) -> Hawser:
+def client_of(given: Client | None) -> Hawser:
     """Return the client that was passed to a framework adapter, or a new client for $HAWSER_URL."""
     if given is None:
         return Hawser()

@@ -12,18 +12,16 @@ import os
 import secrets
 import threading
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
+from .._base.monotonic import now as now
 from .._tasks.hang import HangDetector
 from .._tasks.waits import block
+from .._transport.connection import Connection
+from .._transport.http import Transport
 from .lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
-from .lease import now as now
 from .renewer import renewer
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
-    from .._transport.http import Transport
 
 log = logging.getLogger("hawserdb")
 
@@ -46,10 +44,16 @@ def checked_ttl(ttl: float) -> float:
     return ttl
 
 
+class Holder(Connection, Protocol):
+    """A connection that renews its holds."""
+
+    _keeper: Keeper
+
+
 class Hold:
     """This process's ownership of an agent or a lock. It lasts until its block ends or the ownership is lost."""
 
-    def __init__(self, db: Hawser, kind: str, name: str, ttl: float, query: dict[str, Any]) -> None:
+    def __init__(self, db: Holder, kind: str, name: str, ttl: float, query: dict[str, Any]) -> None:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
         self.name = name
         self.ttl = checked_ttl(ttl)

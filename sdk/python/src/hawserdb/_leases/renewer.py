@@ -26,7 +26,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import IO, Any
 
-from .lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot, now
+from .._base.monotonic import now
+from .lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot
 
 log = logging.getLogger("hawserdb")
 

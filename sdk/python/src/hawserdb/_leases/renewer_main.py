@@ -22,8 +22,9 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
+from .._base.monotonic import now
 from .._transport.http import Transport
-from .lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, now, renew, report_step_limit
+from .lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
 
 LATE_FRACTION = 1 / 4  # the renewer takes over when the parent has not renewed for this fraction of the TTL
 MAX_POLL = 1.0  # maximum seconds between two checks of the parent

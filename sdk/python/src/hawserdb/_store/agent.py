@@ -16,28 +16,25 @@ import secrets
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, cast, overload
+from typing import Any, Literal, Protocol, SupportsFloat, TypeVar, cast, overload
 
 from .._base.errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
+from .._base.monotonic import now
 from .._base.version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of
 from .._base.wake import wake_labels
 from .._codec import delta as _delta
 from .._codec import state as _state
 from .._codec.save_cache import SaveCache
-from .._leases.hold import LONG_POLL, TTL, Hold, held, now
+from .._leases.hold import LONG_POLL, TTL, Hold, Holder, held
 from .._tasks import hang as _hang
 from .._tasks.waits import block
-from .._transport.http import BYTES_PER_SECOND
+from .._transport.http import BYTES_PER_SECOND, Answer
 from .batch import MAX_PART, SaveBatcher
 from .effect import Policy, Scalar, bind, resolution_of, run_once
-from .message import ANSWERS, NO_MESSAGES, Message, Messages
+from .message import ANSWERS, NO_MESSAGES, Message, Messages, Sender
 from .several import Saving, save_all
+from .stream_writer import StreamWriter
 from .streams import URL_TTL, StreamReader, StreamURL, sign
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
-    from .._transport.http import Answer
-    from .stream_writer import StreamWriter
 
 T = TypeVar("T")
 D = TypeVar("D")
@@ -79,6 +76,24 @@ class _UnconfirmedSave:
         return (self.parent, self.sha256, instance) == (version.parent, version.sha256, version.instance)
 
 
+class Client(Holder, Protocol):
+    """The part of ``Hawser`` that handles and workers use."""
+
+    _sender: Sender
+
+    def agent(self, name: str) -> Agent:
+        """Return a new handle."""
+
+    def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
+        """List the agents below a prefix."""
+
+    def save_all(self, states: Mapping[Agent, Any]) -> object:
+        """Save several agents atomically."""
+
+    def transact(self, payloads: Mapping[str, Any], *, timeout: float = ...) -> dict[str, int]:
+        """Ask the owners of agents to change them atomically."""
+
+
 class Agent:
     """A handle that loads and saves the state of one agent. Get it from :meth:`Hawser.agent`.
 
@@ -89,7 +104,7 @@ class Agent:
 
     _poll = LONG_POLL
 
-    def __init__(self, db: Hawser, name: str) -> None:
+    def __init__(self, db: Client, name: str) -> None:
         if not isinstance(name, str):
             raise TypeError(f"the agent name must be a string, not {name!r}")
         self._db = db
@@ -783,7 +798,7 @@ class Agent:
 class Owned(Agent):
     """A handle for an agent that this process owns, from :meth:`Agent.claim`. It starts at the newest version."""
 
-    def __init__(self, db: Hawser, hold: Hold) -> None:
+    def __init__(self, db: Client, hold: Hold) -> None:
         super().__init__(db, hold.name)
         self.hold = hold
         self._writer: StreamWriter | None = None  # created when a turn first streams

@@ -9,13 +9,11 @@ import json
 import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import HawserError, OutcomeUnknown, from_problem
+from .._transport.connection import Connection
 from .._transport.http import query_string
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
 
 MAX_PARTS, MAX_PART = 48, 16 << 10  # saves in a request, and bytes of each; a node accepts 1 MiB
 MAX_DELAY = 0.02  # seconds for which a save waits for the request before it
@@ -48,7 +46,7 @@ class SaveBatcher:
     on its own. The nodes must be of 0.3.0 or later.
     """
 
-    def __init__(self, db: Hawser) -> None:
+    def __init__(self, db: Connection) -> None:
         self._db = db
         self._lock = threading.Lock()  # guards the fields below
         self._waiting: list[_Save] = []

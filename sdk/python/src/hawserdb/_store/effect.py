@@ -13,19 +13,17 @@ import logging
 import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
+from typing import Any, Literal, NoReturn, TypeVar
 
 from .._base.errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
 from .._codec import state as _state
 from .._codec.convert import convert
 from .._codec.values import Values
 from .._tasks.waits import Wait
+from .effect_stream import EffectStream
+from .handle import Handle
 from .message import payload_of
 from .receipt import Receipt, Stage, receipts_of
-from .turn_stream import EffectStream
-
-if TYPE_CHECKING:
-    from .agent import Agent
 
 Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
 """The types that the journal returns unchanged. A subclass, such as an enum of strings, comes back as its base."""
@@ -69,7 +67,7 @@ def bind(
 
 
 async def run_once(
-    agent: Agent, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
+    agent: Handle, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
 ) -> Any:
     """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
     if inspect.iscoroutinefunction(call):
@@ -88,7 +86,7 @@ async def run_once(
 class _Effect:
     """One attempt at an effect."""
 
-    def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
+    def __init__(self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
         self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
         self._what = f"effect {name!r} of {agent.name!r}"
         self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then

@@ -12,15 +12,12 @@ import secrets
 import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import HawserError, Invalid, NotFound
 from .._base.version import header_of, moment
 from .._codec import state as _state
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
-
+from .._transport.connection import Connection
 
 ANSWER_TO = "hawser.answer-to"  # the label of a question: the agent that waits for the answer
 ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
@@ -104,7 +101,7 @@ def part_of(payload: bytes) -> dict[str, str]:
 class Sender:
     """Sends messages in order and exactly once, even if requests are retried."""
 
-    def __init__(self, db: Hawser) -> None:
+    def __init__(self, db: Connection) -> None:
         self._db = db
         self._reset()
 

@@ -9,19 +9,17 @@ import hashlib
 import itertools
 import json
 import secrets
-from collections.abc import Iterator, Mapping, MutableMapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import Corrupt, NotFound, VersionGone, from_problem
 from .._base.version import Version
 from .._codec import delta as _delta
+from .._transport.connection import Connection
+from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
-    from .agent import Agent
 
 MAX_LOADED = 1000  # states per response
 HASHERS = 4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
@@ -32,7 +30,7 @@ LARGE = 256 << 10
 class Saving:
     """One agent's part of a multi-agent save."""
 
-    agent: Agent
+    agent: Handle
     data: bytes
     content_type: str
     labels: Mapping[str, str] = field(default_factory=dict)
@@ -65,7 +63,7 @@ class Saving:
         return head
 
 
-def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
+def save_all(db: Connection, savings: Sequence[Saving]) -> list[Version]:
     """Save several agents atomically."""
     body = b"".join(json.dumps(s.head()).encode() + b"\n" + s.data for s in savings)
     headers = {"Idempotency-Key": secrets.token_hex(16), "Hawser-Instance": db.instance}
@@ -78,7 +76,7 @@ def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
     return versions
 
 
-def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
+def load_all(db: Connection, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
     """Yield the agent, version and state of each requested version, in order. Missing versions are omitted.
 
     Request the versions of one agent consecutively, oldest first: the node then computes and sends only deltas.
@@ -88,7 +86,7 @@ def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> 
         yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
 
 
-def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
+def _load_some(db: Connection, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
     response = db.call("POST", "states", body=body, wait=wait).body
     for done, (head, state, digest) in enumerate(_hashed(_parts(response, len(wanted)))):
@@ -139,61 +137,3 @@ def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, st
         else:
             digests = list(map(hashlib.sha256, states))
         yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(batch, digests, strict=True))
-
-
-class Transaction(MutableMapping[str, Any]):
-    """The states of agents by name, which are saved atomically at the end of a :meth:`Hawser.transaction` block.
-
-    Each agent is loaded on first access. The state of an agent that does not exist is None.
-    """
-
-    def __init__(self, db: Hawser) -> None:
-        self._db = db
-        self._agents: dict[str, Agent] = {}
-        self._states: dict[str, Any] = {}
-
-    def __getitem__(self, name: str) -> Any:
-        if name not in self._agents:
-            agent = self._db.agent(name)
-            self._states[name] = agent.load(default=None)
-            self._agents[name] = agent
-        return self._states[name]
-
-    def __setitem__(self, name: str, state: Any) -> None:
-        _ = self[name]  # load first, because the save is conditional on the current version
-        self._states[name] = state
-
-    def load(self, name: str) -> Any:
-        """Load the state of an agent. This is the same as ``t[name]``.
-
-        Args:
-            name: The name of the agent.
-
-        Returns:
-            The state, or None if the agent does not exist. Changes to the state are saved at the end of the block.
-        """
-        return self[name]
-
-    def save(self, name: str, state: Any) -> None:
-        """Save a state at the end of the block. This is the same as ``t[name] = state``.
-
-        Args:
-            name: The name of the agent.
-            state: The new state.
-        """
-        self[name] = state
-
-    def __delitem__(self, name: str) -> None:
-        raise TypeError("a transaction cannot delete agents; use agent.delete()")
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._agents)
-
-    def __len__(self) -> int:
-        return len(self._agents)
-
-    def _commit(self) -> None:
-        """Save all accessed states atomically, unless another writer has changed one of the agents since it was loaded."""
-        states = {agent: self._states[name] for name, agent in self._agents.items() if self._states[name] is not None}
-        if states:
-            self._db.save_all(states)

@@ -15,16 +15,14 @@ import re
 import secrets
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from .._base.errors import Fenced, HawserError, Invalid, TooLarge
+from .._base.monotonic import now
 from .._codec import state as _state
-from .._leases.lease import now
 from .._tasks.scheduler import blocking, spawn_background
 from .._tasks.waits import Notifier, Wait, block
-
-if TYPE_CHECKING:
-    from .agent import Agent
+from .handle import Handle
 
 MAX_VALUE = 64 << 10  # bytes of one value as JSON
 MAX_STEP = 512  # bytes of a step's name
@@ -127,7 +125,7 @@ class StreamWriter:
     loses its claim, or for ``linger`` seconds.
     """
 
-    def __init__(self, agent: Callable[[], Agent], linger: float = math.inf) -> None:
+    def __init__(self, agent: Callable[[], Handle], linger: float = math.inf) -> None:
         self._agent, self._linger = agent, linger
         self._id, self._sequence = secrets.token_hex(16), 0
         self._changed = Notifier()

@@ -18,12 +18,11 @@ from .._base.version import moment
 from .._base.wake import finite_seconds
 from .._tasks.waits import Wait, block
 from .._transport.http import Interrupt
+from .._transport.stream import Stream
+from .handle import Handle
 
 if TYPE_CHECKING:
     from typing_extensions import Self
-
-    from .._transport.stream import Stream
-    from .agent import Agent
 
 READ_TIMEOUT = 45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
 RECONNECT_DELAY = 0.1  # seconds
@@ -72,7 +71,7 @@ def ttl_millis(ttl: float | datetime.timedelta, what: str, max_days: int) -> int
     return int(1000 * seconds)
 
 
-def sign(agent: Agent, ttl: float | datetime.timedelta) -> StreamURL:
+def sign(agent: Handle, ttl: float | datetime.timedelta) -> StreamURL:
     """Request a signed URL for an agent's stream."""
     body = json.dumps({"ttl_ms": ttl_millis(ttl, "the ttl of a signed URL", MAX_URL_DAYS)})
     signed = agent._db.call("POST", "stream-urls/" + agent.name, body=body).json()
@@ -85,7 +84,7 @@ class StreamReader:
     A ``with`` block connects at its start, and closes the reader at its end.
     """
 
-    def __init__(self, agent: Agent, after: str | None) -> None:
+    def __init__(self, agent: Handle, after: str | None) -> None:
         self._agent, self._after = agent, after or ""
         self._events: collections.deque[StreamEvent] = collections.deque()
         self._stream: Stream | None = None

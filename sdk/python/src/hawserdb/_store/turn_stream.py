@@ -6,54 +6,17 @@
 from __future__ import annotations
 
 import contextlib
-import contextvars
 import threading
-from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
-from .._tasks.waits import resolve
+from .agent import Owned
+from .effect_stream import current_effect
 from .stream_writer import Halves, Output, StreamWriter, encode_chunk
-
-if TYPE_CHECKING:
-    from .agent import Owned
 
 STREAMED = "hawser.streamed"  # the label with which a save commits the turn of an attempt
 
 _creating = threading.Lock()  # several threads of a step may stream its first value
-_effect: contextvars.ContextVar[EffectStream | None] = contextvars.ContextVar("hawserdb effect", default=None)
-
-
-class EffectStream:
-    """The chunks of one call of an effect. They form a separate step, because a repeated turn does not repeat the effect."""
-
-    def __init__(self, name: str) -> None:
-        self.name = name
-        self.output: Output | None = None
-        self.halves = Halves()
-        self.has_returned = False
-
-    async def call(self, function: Callable[[str], Any], key: str) -> Any:
-        """Call the effect's function, and store its chunks before the caller records its outcome."""
-        token = _effect.set(self)
-        try:
-            result = await resolve(function(key))
-        except BaseException:
-            if self.output:
-                self.output.reset()
-            raise
-        finally:
-            self.has_returned = True
-            _effect.reset(token)
-        if self.output:
-            if rest := self.halves.end():
-                self.output.add(encode_chunk(rest))
-            await self.output.writer.flush()  # an error fails the turn, but not the effect
-        return result
-
-    def commit(self) -> None:
-        """Notify readers that the effect is recorded."""
-        if self.output:
-            self.output.commit()
 
 
 class TurnStream:
@@ -64,7 +27,7 @@ class TurnStream:
         self._output: Output | None = None  # the chunks since the last save
         self._effects: list[Output] = []
         self._halves = Halves()
-        self._outer_effect = _effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
+        self._outer_effect = current_effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
         self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
         self._is_closed = False
 
@@ -75,7 +38,7 @@ class TurnStream:
 
     def add(self, value: Any) -> StreamWriter:
         """Queue a value without waiting, and return the writer that sends it."""
-        own, effect = self._own, _effect.get()
+        own, effect = self._own, current_effect.get()
         if effect and (effect is self._outer_effect or effect.has_returned):
             effect = None
         data = encode_chunk((effect.halves if effect else self._halves).feed(value))

@@ -17,13 +17,12 @@ from typing import TYPE_CHECKING, Any
 from .._base.errors import HawserError, from_problem
 from .._base.version import moment
 from .._tasks.waits import Wait, block
+from .._transport.connection import Connection
 from .._transport.http import Interrupt
+from .._transport.stream import Stream
 
 if TYPE_CHECKING:
     from typing_extensions import Self
-
-    from .._client.client import Hawser
-    from .._transport.stream import Stream
 
 READ_TIMEOUT = 15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
 RECONNECT_DELAY = 0.05  # seconds before a reconnect
@@ -52,7 +51,7 @@ class Event:
 class Watch:
     """An iterator that yields events until it or its client is closed. If a node fails, it continues at another node."""
 
-    def __init__(self, db: Hawser, prefix: str, kinds: list[str], after: str | None) -> None:
+    def __init__(self, db: Connection, prefix: str, kinds: list[str], after: str | None) -> None:
         self._db, self._after = db, after or ""
         self._query = {"prefix": prefix, **({"kinds": ",".join(kinds)} if kinds else {})}
         self._events: collections.deque[Event] = collections.deque()

@@ -10,7 +10,7 @@ import contextvars
 import math
 from collections.abc import Callable, Iterator
 
-from .._leases.lease import now
+from .._base.monotonic import now
 
 MIN_SILENCE = 20.0  # minimum seconds without progress that count as a hang
 SILENCE_FACTOR = 4  # a hang is this many times the longest silence that ended in progress

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The local monotonic clock, and a client's estimate of the cluster's time."""
+"""A client's estimate of the cluster's time."""
 
 from __future__ import annotations
 
@@ -9,16 +9,13 @@ import contextlib
 import logging
 import math
 import os
-import sys
 import threading
 import time
 import weakref
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from .._base.errors import HawserError
-
-if TYPE_CHECKING:
-    from .http import Transport
+from .._base.monotonic import now
 
 TEST_CLOCK = "Test-Clock"  # the response header of a node with a test clock: its time in ms since 1970
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
@@ -27,11 +24,6 @@ POLL = 0.2  # seconds between two reads of a test clock during a wait
 MAX_SKEW = 60.0  # seconds by which the clocks may differ without a warning
 
 log = logging.getLogger("hawserdb")
-
-if sys.platform == "linux":
-    CLOCK = time.CLOCK_BOOTTIME
-elif sys.platform != "win32":
-    CLOCK = time.CLOCK_MONOTONIC
 
 _lock = threading.RLock()  # serializes the corrections of all estimates
 
@@ -45,11 +37,6 @@ if hasattr(os, "register_at_fork"):  # a thread of the parent may have held the 
     os.register_at_fork(after_in_child=_reset_lock)
 
 
-def now() -> float:
-    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
-    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
-
-
 class ClusterClock:
     """Returns the cluster's time in seconds since 1970, without a request. Any thread may use it.
 
@@ -58,10 +45,10 @@ class ClusterClock:
     :meth:`read` and :meth:`poll` make requests. With any other node they make none.
     """
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, call: Callable[[float], object]) -> None:
         self.is_test = False
         """Whether the node that responded last has a test clock."""
-        self._transport = weakref.ref(transport)  # the transport owns the clock
+        self._call = weakref.WeakMethod(call)  # a method of the transport, which owns the clock
         self._estimate: tuple[float, float] | None = None  # the cluster's time minus now(), and when a report last raised it
         self._poll_at = -math.inf
         self._is_skewed = False
@@ -103,9 +90,9 @@ class ClusterClock:
 
     def read(self) -> float:
         """Return the time, including every jump of a test clock so far. If the node is down, return the estimate."""
-        if self.is_test and (transport := self._transport()):
+        if self.is_test and (call := self._call()):
             with contextlib.suppress(HawserError):
-                transport.call("GET", "cluster", timeout=READ_TIMEOUT)
+                call(READ_TIMEOUT)
         return self()
 
     def poll(self) -> None:

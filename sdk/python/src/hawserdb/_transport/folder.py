@@ -123,10 +123,10 @@ class Folder:
 
     def _find_program(self) -> str:
         if not self._program:
-            from ..dev import binary  # "python -m hawserdb.dev" must not find the module imported
+            from .._base.program import find_program  # its imports are slow, and most programs need no folder
 
             try:
-                found = binary()
+                found = find_program()
             except HawserError as error:  # its code, not_found, would mean a missing agent here
                 raise Invalid(f"cannot open {self.url}: {error}") from None
             self._program = found if Path(found).name == found else str(Path(self._base, found))

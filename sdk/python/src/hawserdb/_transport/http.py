@@ -23,11 +23,12 @@ from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
 
 from .._base.errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
+from .._base.monotonic import now
 from .._base.retry_after import delay_in
 from .._base.setting import variable
 from .._tasks.waits import Notifier, Wait, block, can_suspend
 from . import pin as _pin
-from .clock import TEST_CLOCK, ClusterClock, now
+from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
 from .endpoint import Endpoint, receive, shut_down
@@ -131,7 +132,7 @@ class Transport:
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._closes = 0  # the number of calls of close
         self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
-        self.clock = ClusterClock(self)
+        self.clock = ClusterClock(self._read_clock)
         weakref.finalize(self, _retire, self._endpoints)
 
     def close(self) -> None:
@@ -141,6 +142,10 @@ class Transport:
             if pid == os.getpid() and (close := method()):  # a forked child shares the connection with its parent
                 close()
         self._disconnect()
+
+    def _read_clock(self, timeout: float) -> None:
+        """Make a request, because each response reports the time of a test clock."""
+        self.call("GET", "cluster", timeout=timeout)
 
     def on_close(self, close: Callable[[], None]) -> None:
         """Make :meth:`close` call a method of a reader, without keeping that reader alive."""

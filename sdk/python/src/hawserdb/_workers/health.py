@@ -15,9 +15,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from .._base.errors import HawserError
+from .._base.monotonic import now
 from .._base.scrub import scrub
 from .._leases.hold import Hold, held
-from .._leases.lease import hang, now
+from .._leases.lease import hang
+from .._store.agent import Agent
 from .._tasks import hang as _hang
 from .._tasks.hang import HangDetector
 from .._tasks.scheduler import blocking, spawn_background
@@ -25,8 +27,6 @@ from .._tasks.waits import Flag, block, resolve
 
 if TYPE_CHECKING:
     import http.server
-
-    from .._store.agent import Agent
 
 FAILURES = 3  # consecutive failed runs after which a check counts as failing
 MAX_METRICS, MAX_NAME, MAX_PROBLEM = 16, 64, 256  # limits of a report; text lengths are in bytes

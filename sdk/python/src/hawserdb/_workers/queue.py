@@ -15,17 +15,15 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._base.monotonic import now
 from .._base.version import Version
-from .._leases.hold import LONG_POLL, Hold, checked_ttl, now
-from .._store.agent import Owned
+from .._leases.hold import LONG_POLL, Hold, checked_ttl
+from .._store.agent import Client, Owned
 from .._store.message import Message
 from .._transport.http import Interrupt
-
-if TYPE_CHECKING:
-    from .._client.client import Hawser
 
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
@@ -56,7 +54,7 @@ class Topic:
 class Grant:
     """A due agent that this process has claimed. The claim is renewed until :meth:`release`."""
 
-    def __init__(self, db: Hawser, found: Mapping[str, Any], ttl: float, since: float) -> None:
+    def __init__(self, db: Client, found: Mapping[str, Any], ttl: float, since: float) -> None:
         hold = Hold(db, "claims", found["agent"], ttl, {"priority": 0})
         hold._adopt(found, since)
         self.own = Owned(db, hold)
@@ -127,7 +125,7 @@ def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
 class Claimer:
     """Makes the waiting claim calls for one prefix. One thread calls :meth:`claim`; any thread may interrupt it."""
 
-    def __init__(self, db: Hawser, prefix: str, ttl: float, *, serve: bool = False) -> None:
+    def __init__(self, db: Client, prefix: str, ttl: float, *, serve: bool = False) -> None:
         self._db, self._prefix, self._ttl, self._serve = db, prefix, checked_ttl(ttl), serve
         self._interrupt = Interrupt(now)
         self._stopped = threading.Event()

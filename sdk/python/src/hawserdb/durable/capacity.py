@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import HawserError
+from .._base.monotonic import now
 from .._client.client import Hawser
-from .._leases.hold import now
 from .._tasks.calls import in_thread
 from .._workers.queue import Topic
 from .claim import Claim

@@ -19,18 +19,16 @@ import re
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import Invalid, NotFound
 from .._engine.journal import drop_fields
 from . import control
+from .callee import Callee
 from .execution import Execution
 from .inspection import RunCancelled, RunFailed, reason_of
 from .journal import agent_of, child_prefix, children_of
 from .mailbox import UNSEEN, Wait, failure_of, result_of
-
-if TYPE_CHECKING:
-    from .workflow import AnyWorkflow
 
 MAX_NAME = 40  # characters of the workflow's name in the id of a child
 
@@ -39,7 +37,7 @@ MAX_NAME = 40  # characters of the workflow's name in the id of a child
 class ChildCall:
     """A workflow with the arguments of a child."""
 
-    workflow: AnyWorkflow
+    workflow: Callee[..., Any]
     args: Sequence[Any]
     kwargs: Mapping[str, Any]
 
@@ -49,7 +47,7 @@ class ChildWait(Wait):
 
     def __init__(self, execution: Execution, call: ChildCall, started: str = "") -> None:
         super().__init__(execution.mailbox, started)
-        self._execution, self._call, self._db = execution, call, execution.journal.claim.own._db
+        self._execution, self._call, self._db = execution, call, execution.journal.claim.hawser
         self._is_started, self.cancels_child = bool(started), not started
         self._state: Mapping[str, Any] | None = {}  # the child's state at the last poll; None if the child was deleted
 
@@ -132,6 +130,6 @@ def cancel_abandoned(execution: Execution, keys: Sequence[str] | None = None) ->
         if "abandoned" in (record := journal.step(key) or {}):
             if record.get("child") in children_of(execution.id, journal.about):
                 reason = f"run {execution.id!r} no longer waits for it"
-                control.cancel_trees(journal.claim.own._db, [record["child"]], reason)
+                control.cancel_trees(journal.claim.hawser, [record["child"]], reason)
                 execution.mailbox.remove_child(record["child"])
             drop_fields(journal, key, "abandoned")

@@ -13,8 +13,10 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 
 from .._base.errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
+from .._base.monotonic import now
 from .._base.version import Version
-from .._leases.hold import Hold, now
+from .._client.client import client_of
+from .._leases.hold import Hold
 from .._store.agent import Owned
 from .._store.message import NO_MESSAGES, Messages
 from .appends import Appender, Document
@@ -38,6 +40,7 @@ class Claim:
     """
 
     def __init__(self, own: Owned) -> None:
+        self.hawser = client_of(own._db)
         self.own = own
         own._saves_often = True
         self.over: Future[None] = Future()

@@ -13,10 +13,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
+from .._base.monotonic import now
 from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import printable
-from .._leases.hold import TTL, Hold, now
+from .._leases.hold import TTL, Hold
 from .._store.agent import Agent, Owned
 from . import inspection
 from .claim import MIN_PAUSE, log
@@ -202,7 +203,7 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
     children = _cancel_one(agent, reason, cancel_children)
     if inspection.newest(agent)[0].labels[STATUS] == DONE:
         raise Invalid(f"run {id!r} is done and cannot be cancelled")
-    cancel_trees(agent._db, children, _inherited(id, reason))  # an earlier call may have died halfway
+    cancel_trees(client_of(agent._db), children, _inherited(id, reason))  # an earlier call may have died halfway
 
 
 def _cancel_one(agent: Agent, reason: str, while_owned: Callable[[Journal], None] = lambda _: None) -> list[str]:
@@ -244,7 +245,7 @@ def cancel_trees(hawser: Hawser, run_ids: Iterable[str], reason: str) -> None:
 def cancel_children(journal: Journal) -> None:
     """Cancel the descendants of a cancelled run that this process owns, and record that."""
     if children := journal.children_to_cancel:
-        cancel_trees(journal.claim.own._db, children, _inherited(journal.id, journal.about["cancelled"]))
+        cancel_trees(journal.claim.hawser, children, _inherited(journal.id, journal.about["cancelled"]))
         journal.forget_children()
         journal.save()
 
@@ -256,7 +257,7 @@ def propagate_cancellation(journal: Journal) -> None:
     the cancellation here, before its first step.
     """
     if (parent := journal.parent) and "started_at" in parent and not journal.about.keys() & {"result", "cancelled"}:
-        agent = agent_of(parent["id"], journal.claim.own._db)
+        agent = agent_of(parent["id"], journal.claim.hawser)
         with contextlib.suppress(NotFound, Invalid):
             labels = inspection.newest(agent)[0].labels
             state = agent.load() if labels[STATUS] == CANCELLED or CANCELLING in labels else {}

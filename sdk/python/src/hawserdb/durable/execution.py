@@ -18,11 +18,11 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
 from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._base.monotonic import now
 from .._codec.values import printable
 from .._engine.journal import FAILED, drop_fields, name_of_question
 from .._engine.operation import Deadline
 from .._engine.scope import Scope
-from .._leases.hold import now
 from .._store.stream_writer import Halves, Output, encode_chunk
 from .._transport.clock import ClusterClock
 from .claim import MAX_PAUSE, log

@@ -15,11 +15,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import HawserError, Invalid, NotFound
+from .._base.monotonic import now
 from .._base.version import Version
 from .._client.client import Hawser, client_of
 from .._codec.values import Values
 from .._engine.journal import FAILED, has_outcome
-from .._leases.hold import LOG_WAIT_AFTER, now
+from .._leases.hold import LOG_WAIT_AFTER
 from .._store.agent import Agent
 from .._tasks.waits import block
 from .claim import log

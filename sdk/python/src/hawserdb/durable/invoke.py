@@ -38,7 +38,7 @@ def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunne
             setting(active_run, run),
             setting(run_of_caller, run.id),
             setting(previous, ""),
-            setting(run_client, execution.journal.claim.own._db),
+            setting(run_client, execution.journal.claim.hawser),
         ):
             if inspect.iscoroutinefunction(function):
                 return runner(execution, lambda: _await(function, AsyncRun(run), args))

@@ -11,14 +11,14 @@ import math
 import secrets
 import threading
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .._base.errors import HawserError, Invalid, NotFound
+from .._base.monotonic import now
 from .._base.version import FINISHED
 from .._client.client import Hawser, client_of
 from .._codec.values import Values
 from .._engine.journal import FAILED, TIMED
-from .._leases.hold import now
 from .._leases.takeover import follows_expired_claim
 from .._store.agent import Agent, Owned
 from .._store.message import Messages
@@ -28,9 +28,6 @@ from .claim import Claim
 from .limit import limit_labels
 from .pages import MAX_REPEATED, children_in
 from .records import POSITIONS, Records, encode
-
-if TYPE_CHECKING:
-    from .stream import RunStream
 
 PREFIX = "runs/"
 FORMAT = 4  # the format of new runs; 0.1.0 wrote format 1, 0.2.0 format 2, and 0.3.0 format 3
@@ -152,6 +149,13 @@ def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
     return any("answer" in asked and (text.startswith(FAILED) or text == DIED) for text, asked in questions.items())
 
 
+class Flushable(Protocol):
+    """Output that must be stored before the next save."""
+
+    def flush(self) -> None:
+        """Wait until the output is stored."""
+
+
 class Journal:
     """The state of a run that this process owns, for all threads.
 
@@ -187,7 +191,7 @@ class Journal:
         self.consumed: list[int] = []
         """The messages that have moved from the inbox into the state. The next save consumes them."""
         self.last_message = 0  # the number of the last message that has moved
-        self.stream: RunStream | None = None
+        self.stream: Flushable | None = None
         """The run's output stream, once this process has used it. Each save flushes it first."""
         self._saving = threading.Lock()
         self._has_notified = False
@@ -423,7 +427,7 @@ class Journal:
         """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
         if not self.parent or self._has_notified:
             return []
-        parent = agent_of(self.parent["id"], self.claim.own._db)
+        parent = agent_of(self.parent["id"], self.claim.hawser)
         with contextlib.suppress(HawserError):
             try:
                 version = parent.show().version

@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from .._base.errors import Busy, HawserError, OwnershipLost
+from .._base.monotonic import now
 from .._engine.journal import in_doubt
-from .._leases.hold import now
 from .claim import MAX_PAUSE, Claim, log
 from .journal import OPEN, Journal
 from .pages import steps_in

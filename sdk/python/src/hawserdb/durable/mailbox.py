@@ -24,7 +24,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from .._base.errors import HawserError, NotFound
-from .._leases.hold import now
+from .._base.monotonic import now
 from .._store.message import Message
 from .._transport.http import Interrupt
 from .claim import MAX_PAUSE, log
@@ -205,7 +205,7 @@ class Mailbox:
 
     def has_stopped(self, child: str) -> bool:
         """Report whether a child is done, cancelled, deleted or failed."""
-        agent = agent_of(child, self._journal.claim.own._db)
+        agent = agent_of(child, self._journal.claim.hawser)
         try:
             version = agent.show().version
             status = version.labels.get(STATUS) if version else None

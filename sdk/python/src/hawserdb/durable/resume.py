@@ -17,10 +17,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._base.errors import HawserError, OwnershipLost, TooLarge
+from .._base.monotonic import now
 from .._engine.journal import FAILED
 from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
-from .._leases.hold import now
 from .children import cancel_abandoned
 from .claim import log
 from .execution import TICK, Execution

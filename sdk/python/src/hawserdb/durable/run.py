@@ -24,6 +24,7 @@ from .._engine.operation import Deadline, Kind
 from .._engine.scope import RECEIVE, SLEEP
 from . import stream
 from .async_steps import AsyncStep, Scheduler
+from .callee import Callee
 from .children import ChildCall, ChildStart, ChildWait
 from .claim import log
 from .execution import Execution, previous
@@ -34,8 +35,6 @@ from .tasks import branch_of_caller
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module
-
-    from .workflow import AnyWorkflow, WorkflowFunction
 
     Ts = TypeVarTuple("Ts")
 
@@ -244,7 +243,7 @@ class Run:
         name = f"(receive {key})" if key and self._execution.journal.format >= 4 else RECEIVE  # earlier formats count receives
         return _waiting(Kind.RECEIVE, name, is_keyless=name == RECEIVE, deadline=_timeout_of(timeout), default=fallback)
 
-    def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def call(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
 
         Any worker of the workflow executes the child. Cancelling this run cancels the child. If an error of
@@ -270,7 +269,7 @@ class Run:
     def _call(self, call: ChildCall) -> StepCall:
         return _child_step("call", call, ChildWait(self._execution, call))
 
-    def spawn(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> ChildRun[T]:
+    def spawn(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> ChildRun[T]:
         """Start a child run as :meth:`durable.Run.call` does, but do not wait for it.
 
         Args:
@@ -350,7 +349,7 @@ def _child_step(verb: str, call: ChildCall, child: ChildWait) -> StepCall:
     return _waiting(Kind.CHILD, f"({verb} {workflow.name})", args, child=child, full_name=workflow.full_name)
 
 
-def _child_call(workflow: AnyWorkflow, args: Sequence[Any], kwargs: dict[str, Any]) -> ChildCall:
+def _child_call(workflow: Callee[..., Any], args: Sequence[Any], kwargs: dict[str, Any]) -> ChildCall:
     if not hasattr(workflow, "_tagged_name"):
         raise TypeError(f"a child run needs a function that is decorated with @durable.workflow, not {workflow!r}")
     workflow._check_call("a child run", args, kwargs)
@@ -492,14 +491,14 @@ class AsyncRun:
         """
         return await self.sync._perform_async(self.sync._receive(timeout, default, key))
 
-    async def call(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def call(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run, and return its result. See :meth:`durable.Run.call` for parameters and errors.
 
         If asyncio cancels the caller, as ``wait_for`` does, the child is cancelled.
         """
         return cast("T", await self.sync._perform_async(self.sync._call(_child_call(workflow, args, kwargs))))
 
-    async def spawn(self, workflow: WorkflowFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncChildRun[T]:
+    async def spawn(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncChildRun[T]:
         """Start a child run, but do not wait for it. See :meth:`durable.Run.spawn` for parameters and errors."""
         call = _child_call(workflow, args, kwargs)
         return AsyncChildRun(self.sync, call, await self.sync._perform_async(self.sync._spawn(call)))

@@ -16,8 +16,9 @@ import threading
 from collections.abc import Iterator, Mapping
 
 from .._base.errors import HawserError
+from .._base.monotonic import now
 from .._base.version import FINISHED
-from .._leases.hold import Hold, now
+from .._leases.hold import Hold
 from .._store.agent import Agent, Owned
 from .._tasks.calls import in_thread
 from .._workers.queue import CONCURRENCY, LIMIT, TOPIC

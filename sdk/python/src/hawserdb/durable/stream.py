@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .._base.errors import Invalid, OwnershipLost
 from .._engine.journal import STREAMED
@@ -15,9 +15,7 @@ from .._tasks.scheduler import blocking
 from .._tasks.waits import block
 from .claim import log
 from .execution import Attempt, Execution, inside, previous
-
-if TYPE_CHECKING:
-    from .journal import Journal
+from .journal import Journal
 
 
 class RunStream:
@@ -61,7 +59,8 @@ class RunStream:
 def stream_of(journal: Journal) -> RunStream:
     """Return the stream of a run, and create it at the first call."""
     with journal.changing:
-        journal.stream = journal.stream or RunStream(journal)
+        if not isinstance(journal.stream, RunStream):
+            journal.stream = RunStream(journal)
         return journal.stream
 
 

@@ -14,8 +14,9 @@ from concurrent.futures import Future
 from typing import Any
 
 from .._base.errors import HawserError, Invalid, NotFound
+from .._base.monotonic import now
 from .._base.version import Version
-from .._leases.hold import LONG_POLL, now
+from .._leases.hold import LONG_POLL
 from .._store.agent import Agent
 from .._tasks.waits import Wait, can_suspend
 from .._transport.http import Interrupt

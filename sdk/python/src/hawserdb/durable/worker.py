@@ -13,11 +13,12 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
 from .._base.errors import HawserError, Invalid, OwnershipLost
+from .._base.monotonic import now
 from .._base.version import FINISHED
 from .._client.client import Hawser
 from .._codec import state as _state
 from .._engine.journal import CHANGED
-from .._leases.hold import TTL, now
+from .._leases.hold import TTL
 from .._store.batch import SaveBatcher
 from .._tasks.calls import in_thread
 from .._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone

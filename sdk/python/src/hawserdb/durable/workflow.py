@@ -17,7 +17,7 @@ import pathlib
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from concurrent.futures import Future
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._base.errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from .._base.names import program_of
@@ -35,6 +35,7 @@ from .._workers.queue import LISTEN, NO_LIMIT, Grant
 from . import functions
 from .admission import admit
 from .aio import AnyHawser, sync_client
+from .callee import Callee
 from .claim import log
 from .control import propagate_cancellation, save_if_unowned
 from .execution import Clock, Execution
@@ -74,7 +75,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 
-class WorkflowFunction(Generic[P, R]):
+class WorkflowFunction(Callee[P, R]):
     """A function that :func:`durable.workflow` has marked.
 
     A type checker knows its result and its arguments. It cannot check the arguments of a call that
@@ -345,7 +346,7 @@ class WorkflowFunction(Generic[P, R]):
 
         def run_child(workflow: AnyWorkflow, child: str) -> None:
             if child not in children or children[child].done():
-                execute = functools.partial(workflow._execute, agent_of(child, agent._db), ttl, skip_time)
+                execute = functools.partial(workflow._execute, agent_of(child, client_of(agent._db)), ttl, skip_time)
                 children[child] = contextvars.Context().run(in_thread, execute, runner, ended, claims if workflow._limit else None)
 
         def on_begin(execution: Execution) -> None:

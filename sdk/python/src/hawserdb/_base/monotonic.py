@@ -1,0 +1,17 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The local monotonic clock."""
+
+import sys
+import time
+
+if sys.platform == "linux":
+    CLOCK = time.CLOCK_BOOTTIME
+elif sys.platform != "win32":
+    CLOCK = time.CLOCK_MONOTONIC
+
+
+def now() -> float:
+    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
+    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
