@@ -137,7 +137,7 @@ def is_marked(node: Function, decorator: str) -> bool:
 def signature(node: Function) -> str:
     """Return the arguments without their types, and the type of the result."""
     found = node.args
-    for argument in (*found.args, *found.kwonlyargs, found.vararg, found.kwarg):
+    for argument in (*found.posonlyargs, *found.args, *found.kwonlyargs, found.vararg, found.kwarg):
         if argument:
             argument.annotation = None
     found.args = [argument for argument in found.args if argument.arg != "self"]

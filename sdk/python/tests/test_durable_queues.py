@@ -88,7 +88,7 @@ def test_queues_under_the_names_of_earlier_releases_are_listed_only_if_they_hold
 
 def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
     first, second = (durable.workflow(name=name, limit=1)(lambda run: None) for name in ("shop:order", "bank:order"))
-    capacity = Capacity(db, [first, second], 2, lambda: None)
+    capacity = Capacity(db, [first, second], 2, threading.Condition(), lambda: None)
     assert "order" in {topic.topic for topic in capacity.offer()[1]}
     assert capacity.add(Job("runs/a", first))
     assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order", "v4:bank:order"}

@@ -9,7 +9,6 @@ import collections
 import concurrent.futures
 import contextlib
 import inspect
-import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -23,6 +22,7 @@ from .._store.agent import Client
 from .._tasks.calls import in_thread
 from .._tasks.scheduler import spawn
 from .._workers.health import HealthMonitor
+from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, checked_grace, postpone
 from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
@@ -66,56 +66,41 @@ class Worker:
         prefix = checked_prefix(prefix)
         self._step, self._concurrency, self._grace, self._options = step, concurrency, grace, options
         self._ttl, self._is_scheduled = ttl, is_scheduled
-        self._claimer = Claimer(db, prefix, ttl, serve=True)
+        self._claims = ClaimLoop(Claimer(db, prefix, ttl, serve=True))
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
-        self._changed = threading.Condition()
-        self._running: set[Grant] = set()
+        self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
         self._asking = collections.Counter[Grant]()  # the open questions of each step that waits for an answer
-        self._is_stopped = False
 
     def run(self, should_stop: Callable[[], bool]) -> None:
         """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
         with self._health.running():
-            claiming = in_thread(self._claim_all)
+            claiming = in_thread(self._claims.run, self._offer, self._start)
             try:
                 while not (should_stop() or concurrent.futures.wait([claiming], POLL).done):
                     pass
             finally:
-                self._stop()
+                self._claims.stop()
                 try:
-                    with self._changed:
-                        self._changed.wait_for(lambda: not self._running, self._grace)
+                    self._claims.join(self._grace)
                     concurrent.futures.wait([claiming], self._grace)
                 finally:
                     self.abort()
             if claiming.done():
                 claiming.result()
 
-    def _stop(self) -> None:
-        with self._changed:
-            self._is_stopped = True
-            self._changed.notify_all()
-        self._claimer.stop()
-
     def abort(self) -> None:
         """Stop claiming, and release the agents whose steps are still running."""
-        self._stop()
-        with self._changed:
-            running = list(self._running)
+        self._claims.stop()
+        running = self._claims.grants()
         for grant in running:
             grant.own.hold._lose("serve has stopped")
+        release_all(running, 2 * self._ttl, is_scheduled=self._is_scheduled)  # the remaining claims have expired by then
 
-        async def release(grant: Grant) -> None:
-            grant.release()
-
-        # The releases run in parallel, because each may time out. After the TTL, the remaining claims have expired.
-        releases = [spawn(release(grant), "hawserdb call", is_scheduled=self._is_scheduled) for grant in running]
-        concurrent.futures.wait(releases, 2 * self._ttl)
-
-    def _free(self) -> int:
-        busy = len(self._running) - len(self._running.intersection(self._asking))
-        return self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0)
+    def _offer(self) -> Offer:
+        running = self._claims.running
+        busy = len(running) - len(running.intersection(self._asking))
+        return Offer(self._concurrency - busy - max(len(self._stuck) - MAX_STUCK, 0))
 
     @contextlib.contextmanager
     def _without_slot(self, grant: Grant) -> Iterator[None]:
@@ -136,59 +121,48 @@ class Worker:
                 if not self._asking[grant]:
                     del self._asking[grant]
 
-    def _claim_all(self) -> None:
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: self._is_stopped or self._free() > 0)
-                if self._is_stopped:
-                    return
-                free = self._free()
-            for grant in self._claimer.claim(free):
-                self._start(grant)
-
     def _start(self, grant: Grant) -> None:
         """Serve an agent in the background, or return it to the queue."""
         own = grant.own
         own.hold._log_loss = lambda reason: self._on_loss(grant, reason)
         with self._changed:
             is_declined = sum(other.own.name == own.name for other in self._stuck) >= MAX_STUCK_PER_AGENT
-            is_accepted = not (self._is_stopped or is_declined or own.hold._reason)
-            if is_accepted:
-                self._running.add(grant)
-        if is_accepted:
+        if not (is_declined or own.hold._reason):
             spawn(self._serve(grant), "hawserdb call", is_scheduled=self._is_scheduled)
             return
         if is_declined:
             log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)
             postpone(own, MAX_DELAY)
-        grant.release()
+        self._finish(grant)
+
+    def _finish(self, grant: Grant) -> None:
+        self._claims.finish(grant)
+        with self._changed:
+            if grant in self._stuck:
+                self._stuck.remove(grant)
+                self._changed.notify_all()
 
     def _on_loss(self, grant: Grant, reason: str) -> None:
         """Free the slot of an agent whose claim is lost, because its step may never return."""
         log_loss(grant.own.hold, reason)
         with self._changed:
-            if grant in self._running:
-                self._running.remove(grant)
+            if grant in self._claims.running:
                 self._stuck.add(grant)
-                self._changed.notify_all()
+                self._claims.forget(grant)
 
     async def _serve(self, grant: Grant) -> None:
         try:
             if (delay := await self._run_steps(grant)) is not None:
                 postpone(grant.own, delay)
         finally:
-            grant.release()
-            with self._changed:
-                self._running.discard(grant)
-                self._stuck.discard(grant)
-                self._changed.notify_all()
+            self._finish(grant)
 
     async def _run_steps(self, grant: Grant) -> float | None:
         """Return the seconds to postpone the agent, or None."""
         runner = None
         try:
             runner = DueRunner(grant, self._step, lambda: self._without_slot(grant), **self._options)
-            return await runner.serve(lambda: self._is_stopped)
+            return await runner.serve(lambda: self._claims.is_stopped)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
                 return None

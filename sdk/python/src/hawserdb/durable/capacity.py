@@ -18,6 +18,7 @@ from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._client.client import Hawser
 from .._tasks.calls import in_thread
+from .._workers.loop import Offer
 from .._workers.queue import Topic
 from .claim import Claim
 from .execution import Execution
@@ -47,13 +48,14 @@ class Job:
 
 
 class Capacity:
-    """The jobs of a worker."""
+    """The jobs of a worker. ``changed`` is the condition of its claim loop."""
 
     def __init__(
         self,
         hawser: Hawser,
         workflows: Sequence[AnyWorkflow],
         threads: int,
+        changed: threading.Condition,
         on_new_topics: Callable[[], None],
         *,
         loop_per_run: bool = False,
@@ -63,11 +65,10 @@ class Capacity:
         is_async = {one for one in workflows if inspect.iscoroutinefunction(one._function)}
         self.on_shared_loop = {one for one in is_async if not (loop_per_run or one._loop_per_run)}
         """The workflows that get no further runs while the shared loop is blocked."""
-        self._changed = threading.Condition()  # guards all below
+        self._changed = changed  # guards all below
         self._jobs: set[Job] = set()
         self._other_waits = 0  # on threads that belong to no known job
         self._offered: set[AnyWorkflow] | None = None  # the workflows in the claim call that is waiting
-        self._is_closed = False
         self._queues: Mapping[str, Mapping[str, Any]] = {}
         self._asked_at = self._answered_at = -math.inf
 
@@ -76,14 +77,13 @@ class Capacity:
         with self._changed:
             return list(self._jobs)
 
-    def offer(self) -> tuple[int, list[Topic]] | None:
-        """Wait until the worker can take runs, and return how many and of which queues. Return None after :meth:`close`."""
+    def offer(self) -> Offer | None:
+        """Return how many runs the worker can take and of which queues, or None if it can take none."""
         with self._changed:
             self._offered = None
-            self._changed.wait_for(lambda: self._is_closed or (self._free() > 0 and self._room()))
-            if self._is_closed:
+            if self._free() <= 0 or not (room := self._room()):
                 return None
-            room, running = self._room(), collections.Counter(job.workflow for job in self._jobs)
+            running = collections.Counter(job.workflow for job in self._jobs)
             self._offered = set(room)
             topics = [
                 Topic(
@@ -96,13 +96,13 @@ class Capacity:
                 for name, one in self._by_topic.items()
                 if one in room
             ]
-            return self._free(), topics
+            return Offer(self._free(), topics)
 
     def add(self, job: Job) -> bool:
         """Add a job unless its workflow has no room. One call can exceed a limit, because each name is a queue of its own."""
         with self._changed:
             self._offered = None
-            if has_room := not self._is_closed and job.workflow in self._room():
+            if has_room := job.workflow in self._room():
                 self._jobs.add(job)
             return has_room
 
@@ -125,17 +125,6 @@ class Capacity:
         """Record that a block of the shared loop has begun or ended."""
         with self._changed:
             self._notify()
-
-    def close(self) -> None:
-        """Take no more jobs."""
-        with self._changed:
-            self._is_closed = True
-            self._changed.notify_all()
-
-    def join(self, deadline: float) -> bool:
-        """Wait until all jobs have ended, and report whether they did by a deadline."""
-        with self._changed:
-            return self._changed.wait_for(lambda: not self._jobs, min(max(deadline - now(), 0), threading.TIMEOUT_MAX))
 
     def is_blocking_others(self, job: Job) -> bool:
         """Report whether a due run waits for a job's thread, or for its place in a limit. The call does not block."""

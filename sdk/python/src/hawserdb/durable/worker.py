@@ -21,6 +21,7 @@ from .._engine.journal import CHANGED
 from .._leases.hold import TTL
 from .._store.batch import SaveBatcher
 from .._tasks.calls import in_thread
+from .._workers.loop import ClaimLoop, Offer
 from .._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone
 from .admission import admit
 from .blocks import block_listeners
@@ -67,10 +68,14 @@ class Worker:
         self._hawser, self._workflows = hawser, list(workflows.values())
         self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
-        self._capacity = Capacity(hawser, self._workflows, threads, self._claimer.interrupt, loop_per_run=loop_per_run)
+        self._claims = ClaimLoop(self._claimer)
+        self._capacity = Capacity(
+            hawser, self._workflows, threads, self._claims.changed, self._claimer.interrupt, loop_per_run=loop_per_run
+        )
         self._batcher = SaveBatcher(hawser)
         self._clock, self._created_at = hawser._clock, now()
         self._started_at = math.inf  # the cluster's time at which the worker started; known after the first claim call
+        self._claimer.accepted.add_done_callback(self._record_start)
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
         self._deadline = math.inf  # the end of the grace period
@@ -86,7 +91,7 @@ class Worker:
         """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
         worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
         block_listeners.add(self._capacity.refresh)
-        maintenance, claims = in_thread(self._maintain), in_thread(self._claim)
+        maintenance, claims = in_thread(self._maintain), in_thread(self._claims.run, self._offer, self._start, self._pause)
         claims.add_done_callback(lambda _: self.stop())
         try:
             self._stopped.wait()
@@ -94,12 +99,12 @@ class Worker:
             self.stop()
             worker_counters.discard(count_waits)
             block_listeners.discard(self._capacity.refresh)
-            if not self._capacity.join(self._deadline):
+            if not self._claims.join(self._deadline - now()):
                 self.has_left_threads = True
                 for job in self._capacity.jobs():
                     if job.execution:
                         in_thread(_release, job.execution)
-                self._capacity.join(now() + RELEASE_TIMEOUT)
+                self._claims.join(RELEASE_TIMEOUT)
         for ended in concurrent.futures.wait([claims, maintenance], RELEASE_TIMEOUT).done:  # the cluster may be down
             ended.result()
 
@@ -108,8 +113,7 @@ class Worker:
         self._deadline = min(self._deadline, now() + self._grace)
         fire(self._draining)
         self._stopped.set()
-        self._capacity.close()
-        self._claimer.stop()
+        self._claims.stop()
         for job in self._capacity.jobs():
             if job.claim:
                 job.claim.linger = LINGER
@@ -141,24 +145,29 @@ class Worker:
         finally:
             presence.close()
 
-    def _claim(self) -> None:
-        """Claim due runs whenever the worker has capacity, and start a thread for each."""
-        while offer := self._capacity.offer():
-            try:
-                # The first call does not wait for work, because _maintain waits for its response.
-                grants = self._claimer.claim(*offer) if self._claimer.accepted.done() else self._claimer.claim(*offer, wait=0)
-            except HawserError as error:
-                log.warning("the worker cannot claim runs, retrying shortly: %s", error)
-                self._stopped.wait(PAUSE)
-                continue
-            if self._started_at == math.inf and self._claimer.accepted.done():
-                self._started_at = self._clock() - (now() - self._created_at)
-            for grant in grants:
-                job = Job(grant.own.name, self._known_as(grant.topic)[0])
-                if self._capacity.add(job):
-                    in_thread(self._work, job, grant)
-                else:
-                    grant.release()
+    def _offer(self) -> Offer | None:
+        offer = self._capacity.offer()
+        # The first call does not wait for work, because _maintain waits for its response.
+        return offer._replace(wait=0) if offer and not self._claimer.accepted.done() else offer
+
+    def _record_start(self, _: object) -> None:
+        self._started_at = self._clock() - (now() - self._created_at)
+
+    def _pause(self, error: HawserError) -> None:
+        log.warning("the worker cannot claim runs, retrying shortly: %s", error)
+        self._claims.pause(PAUSE)
+
+    def _start(self, grant: Grant) -> None:
+        job = Job(grant.own.name, self._known_as(grant.topic)[0])
+        if self._capacity.add(job):
+            in_thread(self._work, job, grant)
+        else:
+            self._claims.finish(grant)
+
+    def _end(self, job: Job, grant: Grant) -> None:
+        with self._claims.changed:
+            self._capacity.remove(job)
+            self._claims.forget(grant)
 
     def _known_as(self, name: str) -> list[AnyWorkflow]:
         return [workflow for workflow in self._workflows if name in workflow._names]
@@ -180,7 +189,7 @@ class Worker:
             if job.claim:
                 job.claim.close()
             grant.release()
-            self._capacity.remove(job)
+            self._end(job, grant)
 
     def _report(self, job: Job, grant: Grant, error: BaseException) -> None:
         """Log an error, and avoid a busy loop on a run that cannot be loaded or saved."""
@@ -226,10 +235,10 @@ class Worker:
         if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
             return _backoff(grant)
         if admit(grant, journal, job.workflow._limit_of(journal.about, strict=False)):
-            self._execute(job, journal, workflow)
+            self._execute(job, grant, journal, workflow)
         return 0
 
-    def _execute(self, job: Job, journal: Journal, workflow: AnyWorkflow) -> None:
+    def _execute(self, job: Job, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> None:
         def on_begin(execution: Execution) -> None:
             job.execution = execution
             execution.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
@@ -241,7 +250,7 @@ class Worker:
             if job.is_abandoned:  # a hung step may block the job's thread forever
                 self.has_left_threads = True
                 journal.claim.own.hold.release()
-                self._capacity.remove(job)
+                self._end(job, grant)
 
         journal.claim.over.add_done_callback(on_over)
         if not self._stopped.is_set():

@@ -19,8 +19,8 @@ from langchain_core.runnables import RunnableConfig
 from .._base.errors import HawserError, Invalid
 from .._base.scrub import scrub
 from .._client.aio import _wait
-from .._leases.hold import now
 from .._tasks.calls import in_thread
+from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
 from ._run import topics_of
 from ._takeover import RETRY, Takeover
@@ -61,14 +61,11 @@ class Resumer:
         if loop is None and inspect.iscoroutinefunction(run):
             raise TypeError("run is a coroutine function; use aresume")
         self._saver, self._graph, self._run, self._concurrency, self._loop = saver, graph, run, concurrency, loop
-        self._claimer = Claimer(saver.hawser, saver._prefix, saver._ttl)
-        self._changed = threading.Condition()
-        self._running: set[Grant] = set()
-        self._is_stopped = False
-        self._paused_until = 0.0  # after a drain, this process leaves the due threads to other processes until this time
+        self._claims = ClaimLoop(Claimer(saver.hawser, saver._prefix, saver._ttl))
+        self._topics = [Topic(topic) for topic in topics_of(graph.name)]
         # Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
         self._alone = threading.Lock()
-        self._claiming = in_thread(self._claim_all)
+        self._claiming = in_thread(self._claims.run, self._offer, lambda grant: in_thread(self._take_over, grant), self._give_up)
 
     def stop(self, grace: float = GRACE) -> None:
         """Stop claiming threads, and wait for the runs in progress. In an event loop, use :meth:`astop`.
@@ -77,10 +74,9 @@ class Resumer:
             grace: The seconds to wait. Other processes then take over the remaining runs, which fail at their next save.
         """
         grace = checked_grace(grace)
-        self._stop_claiming()
+        self._claims.stop()
         try:
-            with self._changed:
-                self._changed.wait_for(lambda: not self._running, grace)
+            self._claims.join(grace)
         finally:
             self._release_all()
         concurrent.futures.wait([self._claiming], GRACE)
@@ -104,41 +100,24 @@ class Resumer:
     def __await__(self) -> Generator[Any, None, Self]:
         return self.__aenter__().__await__()
 
-    def _stop_claiming(self) -> None:
-        with self._changed:
-            self._is_stopped = True
-            self._changed.notify_all()
-        self._claimer.stop()
-
     def _release_all(self) -> None:
-        with self._changed:
-            running = list(self._running)
-        concurrent.futures.wait([in_thread(grant.release) for grant in running])  # in parallel, because each may time out
+        release_all(self._claims.grants())
 
-    def _claim_all(self) -> None:
-        topics = [Topic(topic) for topic in topics_of(self._graph.name)]
-        while True:
-            with self._changed:
-                self._changed.wait_for(lambda: self._is_stopped or len(self._running) < self._concurrency)
-                self._changed.wait_for(lambda: self._is_stopped, self._paused_until - now())
-                if self._is_stopped or (self._loop and self._loop.is_closed()):
-                    return
-                free = self._concurrency - len(self._running)
-            try:
-                grants = self._claimer.claim(free, topics)
-            except HawserError as error:
-                log.error("stopped resuming the threads under %r: %s", self._saver._prefix, error)
-                return
-            with self._changed:
-                self._running.update(grants)
-            for grant in grants:
-                in_thread(self._take_over, grant)
+    def _offer(self) -> Offer | None:
+        if self._loop and self._loop.is_closed():
+            self._claims.stop()
+            return None
+        return Offer(self._concurrency - len(self._claims.running), self._topics)
+
+    def _give_up(self, error: HawserError) -> None:
+        log.error("stopped resuming the threads under %r: %s", self._saver._prefix, error)
+        self._claims.stop()
 
     def _take_over(self, grant: Grant) -> None:
         takeover = Takeover(self._saver, grant)
         try:
             with self._alone if takeover.resumes else contextlib.nullcontext():
-                is_stopping = self._is_stopped or now() < self._paused_until or (self._loop and self._loop.is_closed())
+                is_stopping = self._claims.is_stopped or self._claims.is_paused or (self._loop and self._loop.is_closed())
                 if not is_stopping and takeover.open():
                     self._resume(takeover)
                     if not takeover.has_begun:
@@ -154,11 +133,9 @@ class Resumer:
                 postpone(grant.own, RETRY)
         finally:
             if takeover.is_drained:
-                self._paused_until = now() + RETRY
+                self._claims.pause(RETRY)  # leaves the due threads to other processes
             takeover.close()
-            with self._changed:
-                self._running.discard(grant)
-                self._changed.notify_all()
+            self._claims.forget(grant)
 
     def _resume(self, takeover: Takeover) -> None:
         name = takeover.grant.own.name
