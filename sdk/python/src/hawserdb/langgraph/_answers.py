@@ -6,22 +6,34 @@
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple, Protocol
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, convert_to_messages
+from langchain_core.runnables import RunnableConfig
 from langgraph._internal._typing import MISSING
 from langgraph.channels.base import BaseChannel
 from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.base import DeltaChannelHistory
+from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ._shown import digest_of
 from .place import Place
-from .record import Record
+from .record import Record, Value
 from .transcript import is_transcript, load_transcript
 
-if TYPE_CHECKING:
-    from .saver import HawserSaver
-
 MESSAGES = "messages"
+
+
+class Reader(Protocol):
+    """The parts of ``HawserSaver`` that decode the values of a checkpoint."""
+
+    serde: SerializerProtocol
+
+    def _load(self, value: Value | None) -> Any: ...
+    def get_delta_channel_history(
+        self, *, config: RunnableConfig, channels: Sequence[str]
+    ) -> Mapping[str, DeltaChannelHistory]: ...
 
 
 class Answer(NamedTuple):
@@ -56,7 +68,7 @@ def _message(item: Any) -> BaseMessage | None:
     return item if isinstance(item, BaseMessage) else None
 
 
-def load_messages(saver: HawserSaver, place: Place, record: Record, spec: object, *, with_writes: bool) -> object:
+def load_messages(saver: Reader, place: Place, record: Record, spec: object, *, with_writes: bool) -> object:
     """Return the value of the channel ``spec``. ``with_writes`` adds the output of finished tasks, as ``get_state`` does."""
     if not isinstance(spec, BaseChannel):
         return None

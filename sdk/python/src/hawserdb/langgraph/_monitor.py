@@ -12,14 +12,11 @@ import secrets
 import threading
 import time
 import weakref
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .._base.errors import HawserError
 from .._client.client import Hawser
 from .._leases.hold import Hold, now
-
-if TYPE_CHECKING:
-    from ._run import Run
 
 QUEUE_LEVEL = 4
 POLL = 0.5  # seconds between two checks of the runs
@@ -42,6 +39,13 @@ def monitor_of(db: Hawser, ttl: float) -> RunMonitor:
     return _monitors.setdefault(key, RunMonitor(db, ttl))
 
 
+class Polled(Protocol):
+    """A run, as the monitor uses it."""
+
+    def poll(self) -> None:
+        """Check the run, and repair its thread's labels."""
+
+
 class RunMonitor:
     """The lease of a process, and the thread that polls its runs. Both end when the process has been idle for a while."""
 
@@ -54,11 +58,11 @@ class RunMonitor:
         self._retry_at = 0.0
         self._opening = threading.RLock()
         self._lock = threading.RLock()  # guards the following fields
-        self._runs: set[Run] = set()
+        self._runs: set[Polled] = set()
         self._used_at = now()
         self._is_polling = False
 
-    def add(self, run: Run) -> None:
+    def add(self, run: Polled) -> None:
         """Poll a run until ``remove``."""
         with self._lock:
             self._runs.add(run)
@@ -66,7 +70,7 @@ class RunMonitor:
         if not was_polling:
             threading.Thread(target=self._poll, name="hawserdb runs", daemon=True).start()
 
-    def remove(self, run: Run) -> None:
+    def remove(self, run: Polled) -> None:
         """Stop polling a run."""
         with self._lock:
             self._runs.discard(run)

@@ -12,8 +12,7 @@ from types import TracebackType
 from .._client.aio import AsyncOwned, _held
 from .._leases.hold import Hold, held
 from .._store.agent import Owned
-from ._run import end_runs_under
-from ._takeover import current_takeover
+from ._takeover import current_takeover, end_runs_under
 from ._thread import CheckpointLog
 
 

@@ -15,20 +15,16 @@ import itertools
 import logging
 import math
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from .._adapters.text_stream import TextStream
 from .._base.errors import Fenced, HawserError, OwnershipLost
 from .._store.stream_writer import Output, StreamWriter
 from .._tasks.waits import block
-from ._answers import Answer, answers_in, load_messages
+from ._answers import Answer, Reader, answers_in, load_messages
 from ._shown import MESSAGE, Step
 from ._thread import CheckpointLog
 from .errors import ConcurrentRun
 from .record import Record
-
-if TYPE_CHECKING:
-    from .saver import HawserSaver
 
 LINGER = 30.0  # seconds for which an append is retried during an outage
 MAX_ROUNDS = 5  # comparisons after which a stream is left to the writer that keeps changing it
@@ -55,7 +51,7 @@ class NamedText(TextStream):
 class Reconciler:
     """Reconciles a stream for one run, or for one ``update_state``. ``channel`` is the graph's channel of messages, or None."""
 
-    def __init__(self, saver: HawserSaver, log: CheckpointLog, channel: object) -> None:
+    def __init__(self, saver: Reader, log: CheckpointLog, channel: object) -> None:
         self._saver, self._log, self._shown, self._channel = saver, log, log.shown, channel
         self._writer = StreamWriter(lambda: log.agent, LINGER)
         self._outputs: list[Output] = []  # of the current comparison

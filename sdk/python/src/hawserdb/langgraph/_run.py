@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from langchain_core.callbacks import AsyncCallbackHandler, BaseCallbackHandler
 from langchain_core.callbacks.manager import AsyncRunManager, BaseRunManager
@@ -26,19 +25,16 @@ from .._store.agent import Owned
 from ._interrupts import ANSWERED
 from ._monitor import RunMonitor
 from ._request import RESUMED_ID, Request, is_by_id
-from ._status import CANCELLED, CRASHED, DECLINED, DONE, DRAINED, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
+from ._status import CANCELLED, DONE, DRAINED, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
+from ._stream import GraphStream
+from ._takeover import Takeover, decline
 from ._thread import CheckpointLog
 from .caller import NULL_TASK, Loop
 from .errors import CannotResume, ConcurrentRun
 from .labels import label_of
 from .record import Record, Value
 
-if TYPE_CHECKING:
-    from ._stream import GraphStream
-    from ._takeover import Takeover
-
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
-MAX_REASON = 512  # bytes of a label
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
 TOPIC_TAG = "v2:"  # release 0.3.0 does not claim topics with this tag; it would ignore the run's request
 
@@ -365,23 +361,9 @@ class Run:
                 self.lock.release()
 
 
-def decline(thread: CheckpointLog, version: int, error: CannotResume) -> None:
-    """List a thread as waiting for a person, unless it has changed since ``version``."""
-    reason = error.detail.encode(errors="replace")[:MAX_REASON].decode(errors="ignore")
-    if thread.give_up(version, {CRASHED: "1", DECLINED: reason}):
-        logging.getLogger("hawserdb").error("thread %r is not resumed: %s", thread.place.thread, error)
-
-
 def run_of(manager: BaseRunManager) -> Run | None:
     """Return the run that follows these callbacks, if there is one."""
     return next((handler.run for handler in manager.handlers if isinstance(handler, (_End, _AsyncEnd))), None)
-
-
-def end_runs_under(log: CheckpointLog, claim: Hold) -> None:
-    """End the runs that are left when a claim is released, such as a stream that was not read to its end."""
-    for run in tuple(log.status.runs):
-        if run.hold is claim and run.end(GeneratorExit()):
-            run.finish()
 
 
 class _End(BaseCallbackHandler):

@@ -10,18 +10,16 @@ has approved the checkpoints that existed before it, and none of its own.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
+from ._run import Run
 from .caller import NULL_TASK, RESUME_MAP, Loop, Progress
 from .place import Place
 from .record import Record
-
-if TYPE_CHECKING:
-    from ._run import Run
 
 SCOPE = "__pregel_hawser_scope"  # the key in a run's config; LangGraph's debug output omits keys with this prefix
 REQUEST = "request"  # the label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph

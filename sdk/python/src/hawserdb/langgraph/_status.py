@@ -11,14 +11,14 @@ streams keeps its lease until the stream equals the thread, so that a takeover s
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING
+from typing import Protocol
+
+from langgraph.checkpoint.base import Checkpoint
 
 from .._base.wake import QUEUE
+from .._leases.hold import Hold
 from .._workers.queue import TOPIC
-
-if TYPE_CHECKING:
-    from ._run import Run
-    from .record import Value
+from .record import Value
 
 LEASE = "hawser.lease"  # the lease of the process that runs the thread
 CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
@@ -32,18 +32,41 @@ DRAINED = "drained"  # like EXITED, but the run does not count as a crash
 NO_LEASE = "0" * 32  # the id of a lease that is never open
 
 
+class ThreadRun(Protocol):
+    """A run, as its thread uses it. ``Run`` in ``_run.py`` implements and documents the members."""
+
+    hold: Hold | None
+    stored: Value | None
+    is_idle: bool
+    is_superseded: bool
+    is_takeover: bool
+
+    @property
+    def stream(self) -> object: ...
+    @property
+    def is_in_doubt(self) -> bool: ...
+    def labels(self, newest: str) -> dict[str, str]: ...
+    def has_work(self, checkpoint: Checkpoint) -> bool: ...
+    def check(self, *, refresh: bool = False) -> None: ...
+    def give_way(self) -> None: ...
+    def confirm(self) -> None: ...
+    def wake(self) -> None: ...
+    def end(self, error: BaseException | None) -> bool: ...
+    def finish(self) -> None: ...
+
+
 class ThreadStatus:
     """The runs of this process on one thread. The status describes the thread's newest checkpoint."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
         """Guards this object. Its holder never waits for a node."""
-        self.runs: list[Run] = []
+        self.runs: list[ThreadRun] = []
         self.lease = ""
         """The lease that this process may have left in the labels of the newest version."""
         self._stop: tuple[str, dict[str, str]] | None = None  # the checkpoint at which the runs have stopped, and its labels
 
-    def active(self) -> Run | None:
+    def active(self) -> ThreadRun | None:
         """Return the newest run that is in progress and has a lease."""
         return next((run for run in reversed(self.runs) if run.hold and not run.is_idle and not run.is_superseded), None)
 
@@ -96,7 +119,7 @@ class ThreadStatus:
             for run in self.runs:
                 run.is_superseded = run.is_superseded or run.is_in_doubt or run.is_takeover
 
-    def on_change(self, writer: Run | None) -> None:
+    def on_change(self, writer: ThreadRun | None) -> None:
         """Record a change by a run of this process, or by ``update_state``. A takeover yields to every other writer."""
         with self.lock:
             for run in self.runs:

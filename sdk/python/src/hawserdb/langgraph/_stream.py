@@ -10,7 +10,7 @@ import math
 import threading
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
 from langchain_core.callbacks import BaseCallbackHandler
@@ -25,13 +25,10 @@ from .._tasks.scheduler import blocking
 from .._tasks.waits import block
 from ._reconcile import LINGER, NamedText, Reconciler
 from ._shown import digest_of
-from ._status import DONE, LEASE, STATUS, WAITING
+from ._status import DONE, LEASE, STATUS, WAITING, ThreadRun
 from ._thread import CheckpointLog
 from .caller import NULL_TASK, Loop, tasks_after
 from .record import Record
-
-if TYPE_CHECKING:
-    from ._run import Run
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task
 MAX_WAIT, POLL = 600.0, 0.01  # seconds for which chunks wait for the first checkpoint of a thread, and between two checks
@@ -51,7 +48,7 @@ class GraphStream(BaseCallbackHandler):
     raise_error = True
     ignore_llm = ignore_chat_model = ignore_agent = ignore_retriever = ignore_custom_event = True
 
-    def __init__(self, run: Run, log: CheckpointLog, loop: Loop, reconciler: Reconciler) -> None:
+    def __init__(self, run: ThreadRun, log: CheckpointLog, loop: Loop, reconciler: Reconciler) -> None:
         self._run, self._log, self._reconciler, self._loop = run, log, reconciler, loop.ref
         self._has_input = loop.input is not None
         self._is_resumed = loop.input is None or isinstance(loop.input, Command)

@@ -9,26 +9,26 @@ import contextlib
 import contextvars
 import logging
 from collections.abc import Collection, Generator
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from langchain_core.runnables import RunnableConfig
 
-from .._leases.hold import LONG_POLL, now
+from .._adapters.cache import LRUCache
+from .._client.client import Hawser
+from .._leases.hold import LONG_POLL, Hold, now
 from .._workers.queue import Claimer, Grant, Topic, postpone
+from ._answers import Reader
 from ._monitor import has_queues
 from ._request import Request
-from ._run import decline, end_runs_under
-from ._status import CRASHED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
+from ._status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
 from ._thread import CheckpointLog
 from .caller import check_release
 from .errors import CannotResume, ConcurrentRun
 from .place import place_at
 from .record import CONTENT_TYPE
 
-if TYPE_CHECKING:
-    from .saver import HawserSaver
-
 MAX_RESUMES = 3  # takeovers at one checkpoint after which a thread is no longer resumed
+MAX_REASON = 512  # bytes of a label
 MAX_TOPICS = 64  # per claim call
 RETRY = 5.0  # seconds after which a thread is offered again that this process could not resume
 
@@ -43,10 +43,19 @@ def current_takeover(thread: CheckpointLog) -> Takeover | None:
     return takeover if takeover and takeover._log is thread else None
 
 
+class Saver(Reader, Protocol):
+    """The parts of ``HawserSaver`` with which a process claims and opens threads."""
+
+    hawser: Hawser
+    _prefix: str
+    _ttl: float
+    _logs: LRUCache[CheckpointLog]
+
+
 class Takeover:
     """A claim on a crashed thread. The claim excludes other takeovers, but does not fence ordinary runs."""
 
-    def __init__(self, saver: HawserSaver, grant: Grant) -> None:
+    def __init__(self, saver: Saver, grant: Grant) -> None:
         self._saver, self.grant = saver, grant
         self._log: CheckpointLog | None = None  # set between ``open`` and ``close``
         count = grant.version.labels.get(RESUMES, "")
@@ -128,7 +137,7 @@ class Takeover:
             self.grant.release()
 
 
-def takeovers(saver: HawserSaver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
+def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
     """Yield open takeovers of the ``wanted`` topics, by default of all, until no thread is due or a run is drained."""
     check_release()
     queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and (not wanted or queue["topic"] in wanted)]
@@ -158,7 +167,21 @@ def takeovers(saver: HawserSaver, wanted: Collection[str] | None) -> Generator[T
                         return
 
 
-def _queues(saver: HawserSaver) -> list[dict[str, Any]]:
+def decline(thread: CheckpointLog, version: int, error: CannotResume) -> None:
+    """List a thread as waiting for a person, unless it has changed since ``version``."""
+    reason = error.detail.encode(errors="replace")[:MAX_REASON].decode(errors="ignore")
+    if thread.give_up(version, {CRASHED: "1", DECLINED: reason}):
+        log.error("thread %r is not resumed: %s", thread.place.thread, error)
+
+
+def end_runs_under(thread: CheckpointLog, claim: Hold) -> None:
+    """End the runs that are left when a claim is released, such as a stream that was not read to its end."""
+    for run in tuple(thread.status.runs):
+        if run.hold is claim and run.end(GeneratorExit()):
+            run.finish()
+
+
+def _queues(saver: Saver) -> list[dict[str, Any]]:
     if not has_queues(saver.hawser):
         log.warning("finding crashed threads needs feature level 4, so upgrade all nodes to 0.3.0 or later")
         return []

@@ -10,7 +10,7 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
 from .._client.client import Hawser
@@ -18,12 +18,9 @@ from .._store.agent import Agent, Unchanged, time_for
 from .._tasks.waits import Wait
 from ._interrupts import ASKS, without_question
 from ._shown import Shown
-from ._status import LEASE, ThreadStatus
+from ._status import LEASE, ThreadRun, ThreadStatus
 from .place import Place
 from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
-
-if TYPE_CHECKING:
-    from ._run import Run
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
@@ -207,7 +204,7 @@ class CheckpointLog:
             raise error
 
     def relabel(
-        self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None, run: Run | None = None
+        self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None, run: ThreadRun | None = None
     ) -> bool:
         """Save the newest checkpoint again with the current status, and report whether it was saved.
 

@@ -23,14 +23,12 @@ from .._tasks.calls import in_thread
 from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
 from ._run import topics_of
-from ._takeover import RETRY, Takeover
+from ._takeover import RETRY, Saver, Takeover
 from .caller import check_release
 from .errors import CannotResume, ConcurrentRun
 
 if TYPE_CHECKING:
     from typing_extensions import Self
-
-    from .saver import HawserSaver
 
 GRACE = 30.0  # default seconds for which a stop waits for the runs in progress
 
@@ -45,7 +43,7 @@ class Resumer:
 
     def __init__(
         self,
-        saver: HawserSaver,
+        saver: Saver,
         graph: Any,
         run: Callable[[RunnableConfig], object],
         concurrency: int,

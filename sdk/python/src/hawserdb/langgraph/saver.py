@@ -50,11 +50,11 @@ from ._monitor import RunMonitor, monitor_of
 from ._ownership import Ownership
 from ._reconcile import Reconciler
 from ._request import Request
-from ._run import Run, decline, run_of, topics_of
+from ._run import Run, run_of, topics_of
 from ._scope import BREAKPOINT, REQUEST, Scope, scope_of
 from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
-from ._takeover import current_takeover, takeovers
+from ._takeover import current_takeover, decline, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
 from .caller import Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
