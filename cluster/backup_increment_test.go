@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -197,10 +198,17 @@ func TestIncrements_ArchiveInSameSecond(t *testing.T) {
 	})
 }
 
-// slowArchives is a directory in which a full archive takes 100 s.
-type slowArchives struct{ backupstore.Directory }
+// slowArchives is a directory in which a full archive takes 100 s. It rejects archives until hasData
+// is set, because no increment can continue the archive of an empty change log.
+type slowArchives struct {
+	backupstore.Directory
+	hasData *atomic.Bool
+}
 
 func (d slowArchives) Create(ctx context.Context, name string) (backupstore.Upload, error) {
+	if strings.HasSuffix(name, ".hawser") && !d.hasData.Load() {
+		return nil, errors.New("the test has saved nothing yet")
+	}
 	up, err := d.Directory.Create(ctx, name)
 	if strings.HasSuffix(name, ".hawser") {
 		up = slowUpload{up}
@@ -220,9 +228,13 @@ func TestIncrements_DuringFirstArchive(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		b := &backedUp{t: t, place: backupstore.Directory(t.TempDir())}
+		var hasData atomic.Bool
 		b.Cluster = simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
-			cfg.Backup = cluster.Backup{To: slowArchives{b.place}, Every: time.Hour, IncrementalEvery: 10 * time.Second}
+			cfg.Backup = cluster.Backup{To: slowArchives{b.place, &hasData}, Every: time.Hour, IncrementalEvery: 10 * time.Second}
 		}))
+		b.save()
+		time.Sleep(time.Millisecond) // an attempt that began before the save has failed by then
+		hasData.Store(true)
 		for range 9 {
 			b.save()
 			time.Sleep(10 * time.Second)
