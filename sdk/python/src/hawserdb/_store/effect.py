@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import inspect
-import json
 import logging
 import secrets
 import time
@@ -16,9 +15,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NoReturn, TypeVar
 
 from .._base.errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
-from .._codec import state as _state
 from .._codec.convert import convert
-from .._codec.values import Values
 from .._tasks.waits import Wait
 from .effect_stream import EffectStream
 from .handle import Handle
@@ -34,8 +31,6 @@ RECORD_TIME = 300.0  # seconds for which recording an outcome is retried while t
 MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
 MOST_RESULT = MAX_RESULT  # deprecated alias
 NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
-PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
-PACKED_KEYS = {PACKED, PACKED + "_types"}
 
 
 class NotCalled(Exception):
@@ -87,6 +82,10 @@ class _Effect:
     """One attempt at an effect."""
 
     def __init__(self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
+        # Typed values are slow to import, so only a program with effects loads them. An import error must precede the call.
+        from .._codec.result import decode, encode_as
+
+        self._decode, self._encode_as = decode, encode_as
         self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
         self._what = f"effect {name!r} of {agent.name!r}"
         self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then
@@ -116,7 +115,7 @@ class _Effect:
             raise
         if inspect.isawaitable(result):
             self._refuse(result)
-        receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode_as(result, self._as)
+        receipt.stage, receipt.data = Stage.NOT_RECORDED, self._encode_as(result, self._as, MAX_RESULT)
         receipt.value = result if receipt.data is None else None
         await self._record()
         stream.commit()
@@ -159,7 +158,7 @@ class _Effect:
                 raise EffectResultGone(
                     f"{self._what} was executed and will not run again, but its result could not be stored; continue without it"
                 )
-            return _decode(data, strict=self._as is None)
+            return self._decode(data, strict=self._as is None)
         if entry["state"] == "failed":
             raise EffectFailed(f"{self._what} is recorded as failed and will not run again: {entry['reason']}")
         detail = f"{self._what} began at {entry['begun_at']}, and its outcome is unknown"
@@ -174,7 +173,7 @@ class _Effect:
         receipt = self._receipt
         if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a retried step would find the iterator exhausted
             receipt.stage = Stage.NOTHING
-        return receipt.value if receipt.data is None else _decode(receipt.data)
+        return receipt.value if receipt.data is None else self._decode(receipt.data)
 
     async def _record(self) -> None:
         """Record the outcome, retrying while the cluster is unavailable."""
@@ -209,58 +208,17 @@ class _Effect:
         return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **kwargs).json()
 
 
-def _encode(result: Any) -> bytes | None:
-    """Encode a result as JSON, or return None. This function never raises, because the call has already happened."""
-    with contextlib.suppress(Exception):
-        data, kind = _state.encode(result)
-        if kind == _state.JSON and not _is_packed(json.loads(data)):
-            return data
-    return _pack(result, exact=False)
-
-
-def _pack(result: Any, *, exact: bool) -> bytes | None:
-    """Return a result as JSON with a list of its types, or None if it cannot be stored."""
-    with contextlib.suppress(Exception):
-        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)})
-        _decode(data)  # another process must be able to read it
-        return data
-    return None
-
-
-def _encode_as(result: Any, as_: Any) -> bytes | None:
-    """Return what _encode returns, unless ``as_`` would restore another value from it: then also record the types.
-
-    That is the case for an instance of a subclass, or a field with the type Any that holds a date.
-    """
-    data = _encode(result)
-    if as_ is None or data is None:
-        return data
-    with contextlib.suppress(Exception):  # raised by the class's own code
-        if convert(_decode(data), as_) == result:
-            return data
-    packed = _pack(result, exact=True)
-    return packed if packed and len(packed) <= MAX_RESULT and json.loads(packed)[PACKED + "_types"] else data
-
-
 def resolution_of(state: str, result: Any) -> dict[str, str]:
     """Return the fields of a resolution that contain its result."""
     if state != "done":
         if result is not None:
             raise Invalid(f'a result is allowed only if the effect is "done", not {state!r}')
         return {}
-    if (data := _encode(result)) is None:
+    from .._codec.result import encode  # see _Effect
+
+    if (data := encode(result)) is None:
         raise Invalid(f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value")
     return {"result": data.decode()}
-
-
-def _decode(data: bytes, *, strict: bool = True) -> Any:
-    """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
-    value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
-    return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
-
-
-def _is_packed(value: Any) -> bool:
-    return isinstance(value, dict) and value.keys() == PACKED_KEYS
 
 
 def _reason_of(error: Exception) -> str:

@@ -1,0 +1,60 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Encodes the results of effects: as plain JSON where possible, and otherwise with a list of their types."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from typing import Any
+
+from . import state as _state
+from .convert import convert
+from .values import Values
+
+PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
+PACKED_KEYS = {PACKED, PACKED + "_types"}
+
+
+def encode(result: Any) -> bytes | None:
+    """Encode a result as JSON, or return None. This function never raises, because the call has already happened."""
+    with contextlib.suppress(Exception):
+        data, kind = _state.encode(result)
+        if kind == _state.JSON and not _is_packed(json.loads(data)):
+            return data
+    return _pack(result, exact=False)
+
+
+def _pack(result: Any, *, exact: bool) -> bytes | None:
+    """Return a result as JSON with a list of its types, or None if it cannot be stored."""
+    with contextlib.suppress(Exception):
+        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)})
+        decode(data)  # another process must be able to read it
+        return data
+    return None
+
+
+def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
+    """Return what encode returns, unless ``as_`` would restore another value from it: then also record the types.
+
+    That is the case for an instance of a subclass, or a field with the type Any that holds a date.
+    """
+    data = encode(result)
+    if as_ is None or data is None:
+        return data
+    with contextlib.suppress(Exception):  # raised by the class's own code
+        if convert(decode(data), as_) == result:
+            return data
+    packed = _pack(result, exact=True)
+    return packed if packed and len(packed) <= max_size and json.loads(packed)[PACKED + "_types"] else data
+
+
+def decode(data: bytes, *, strict: bool = True) -> Any:
+    """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
+    value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
+    return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
+
+
+def _is_packed(value: Any) -> bool:
+    return isinstance(value, dict) and value.keys() == PACKED_KEYS
