@@ -16,7 +16,8 @@ from outside import working
 from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Agent, HawserError, NotFound, durable
+from hawserdb import Agent, NotFound, durable
+from hawserdb._base.errors import from_problem
 from hawserdb.durable import control, mailbox
 from hawserdb.durable.workflow import WorkflowFunction
 
@@ -188,7 +189,7 @@ def test_a_parent_with_a_full_inbox_gets_its_result_and_all_messages(db, monkeyp
 
     def refuse_notices(self, *args, **options):
         if options.get("messages") and options["messages"].send:
-            raise HawserError("the inbox is full (10000 messages)", code="overloaded", retry="backoff")
+            raise from_problem({"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"})
         return save(self, *args, **options)
 
     monkeypatch.setattr(Agent, "_save_encoded", refuse_notices)

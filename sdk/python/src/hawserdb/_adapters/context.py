@@ -32,6 +32,7 @@ from .._base.errors import Invalid
 from .._codec import patch as _patch
 from .._codec.snapshot import SCALARS, Reader, Snapshot, application_packages
 from .._codec.values import Values, printable
+from .._engine import kinds
 from ..durable import AsyncRun, Run
 from ..durable.journal import untagged
 from ..durable.policy import Policy
@@ -399,7 +400,7 @@ class TrackedStep:
             f"{name}{location} may have been changed twice, because {label} was repeated after parallel steps had recorded "
             f"the {name}. Apply the changes of the repeated call, or skip them? ({change['id']})"
         )
-        return bool(self._execution.ask(question, ["apply", "skip"]) == "apply")
+        return bool(self._execution.ask(kinds.CONTEXT, question, ["apply", "skip"]) == "apply")
 
     def _fail(self, message: str) -> None:
         """Fail the run. A run that 0.2.0 or 0.1.0 started continues, as it does on their workers."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from . import old_texts
 from .version import Version
 
 
@@ -16,11 +17,13 @@ class HawserError(Exception):
 
     ``code`` identifies the error, such as ``"conflict"``; the codes are those of the HTTP API. ``retry`` indicates
     whether the same call may succeed later: ``"never"``, ``"elsewhere"``, ``"backoff"`` or ``"same-id"``. The
-    package has already retried when it raises the error.
+    package has already retried when it raises the error. ``reason_code`` distinguishes errors with the same code,
+    such as ``"inbox_full"``, and is empty for most errors.
     """
 
     code = "internal"
     retry = "never"
+    reason_code = ""
     advice = ""
 
     def __init__(self, detail: str, *, code: str = "", retry: str = "") -> None:
@@ -188,6 +191,8 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
     code = str(problem["code"])
     detail = str(problem.get("detail") or problem.get("title") or code)
     error = _BY_CODE.get(code, HawserError)(detail, code=code, retry=str(problem.get("retry", "never")))
+    if reason := problem["reason_code"] if "reason_code" in problem else old_texts.reason_code(code, detail):
+        error.reason_code = str(reason)
     if isinstance(error, Conflict):
         error.head = int(problem.get("head") or 0)
         error.version = Version.of(problem["version"]) if problem.get("version") else None

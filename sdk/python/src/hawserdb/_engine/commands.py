@@ -21,9 +21,11 @@ class Command:
 class Ask(Command):
     """Get a person's decision, or end the execution until there is one. Reply: Answer."""
 
+    kind: str  # one of those in kinds.py
     question: str
     choices: Sequence[str] = ()
     refusal: str = ""  # an error for the caller of the run
+    missing: Sequence[str] = ()  # the recorded steps that the question is about
 
 
 @dataclass(slots=True)

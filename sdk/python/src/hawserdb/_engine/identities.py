@@ -8,11 +8,12 @@ from __future__ import annotations
 import math
 from collections.abc import Container
 
+from . import kinds
 from .branches import Branches
 from .calls import Calls
 from .commands import Ask, ReadClock
 from .events import Flow
-from .journal import CHANGED, KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, short_digest, without
+from .journal import KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, short_digest, without
 from .operation import Deadline, Kind, Program
 from .scope import Scope, Step
 from .waits import Identity, Waits, deadline_of, field_of, has_message, identity_of
@@ -116,7 +117,9 @@ class Identities:
         """Make the record of a wait fit the wait that has taken it."""
         record, journal = step.record, self._journal
         if "shared" in record:
-            answer = yield Ask(recorded_with(step.key, "a message that an added receive has got too"), KEEP_OR_AGAIN)
+            answer = yield Ask(
+                kinds.MISMATCH, recorded_with(step.key, "a message that an added receive has got too"), KEEP_OR_AGAIN
+            )
             step.base.pop("since", None)
             journal.put(step.key, without(record, "shared") if answer.word == "keep" else dict(step.base))
         elif identity_of(record) == self._identity_of(step):
@@ -125,7 +128,11 @@ class Identities:
                 journal.put(step.key, without(record, "lent", "next"))
         elif has_message(record):
             if self._is_overtaken(step) and "reordered" not in record:
-                yield Ask(f"{CHANGED}: step {step.key!r} gets an older message than the receive before it. Continue?", ["continue"])
+                yield Ask(
+                    kinds.CHANGED,
+                    f"The program has changed: step {step.key!r} gets an older message than the receive before it. Continue?",
+                    ["continue"],
+                )
                 add_fields(journal, step.key, reordered=True)
         else:
             yield from self._change_deadline(step)

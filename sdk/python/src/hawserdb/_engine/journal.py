@@ -28,7 +28,6 @@ from typing import Any, Protocol
 Record = dict[str, Any]
 Records = Mapping[str, Record]
 
-FAILED, CHANGED = "The run has failed: ", "The program has changed"  # the prefixes of two kinds of questions
 KEEP_OR_AGAIN = ("keep", "again")
 STREAMED = "streamed"  # the field of a run that has streamed: the number of values that it has streamed outside of steps
 TIMED = "timed"  # marks an attempt that has a timeout

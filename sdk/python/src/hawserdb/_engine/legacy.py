@@ -21,6 +21,7 @@ import itertools
 from collections.abc import Collection, Container, Iterable, Iterator
 from typing import NamedTuple
 
+from . import kinds
 from .commands import Ask
 from .events import Flow
 from .journal import (
@@ -315,7 +316,7 @@ class LegacyScope(Scope):
             return
         record = step.record
         if self._may_be_foreign(step):
-            if (yield Ask(recorded_with(step.key, "another object or module"), KEEP_OR_AGAIN)).word != "keep":
+            if (yield Ask(kinds.MISMATCH, recorded_with(step.key, "another object or module"), KEEP_OR_AGAIN)).word != "keep":
                 self._disown(step)
                 return
             self.journal.put(step.key, record | step.base)
@@ -353,7 +354,7 @@ class LegacyScope(Scope):
         elif not step.op.has_key and step.op.kind is not Kind.SLEEP:
             key = self._changed_call(step)
             if key and has_outcome(self.journal.step(key) or {}):
-                if (yield Ask(recorded_with(key), KEEP_OR_AGAIN)).word != "keep":
+                if (yield Ask(kinds.MISMATCH, recorded_with(key), KEEP_OR_AGAIN)).word != "keep":
                     self._excuse([key])  # the call may have been inserted, so the record stays for a later call
                     return False
                 add_fields(self.journal, key, **step.base)
@@ -363,7 +364,7 @@ class LegacyScope(Scope):
             self.take(step, key)
             return True
         if steps := self._missing_steps(step):  # a removed sleep needs no question
-            yield Ask(self.replacement_question(step, steps), ["continue"])
+            yield self.replacement_question(step, steps)
         self._excuse(self._replaced_by(step))
         return False
 
@@ -386,7 +387,7 @@ class LegacyScope(Scope):
             is_late = is_answered(self.journal, question) or self.elapsed() > since + self._grace + record["lead"]
             if self._keys.is_pending(key) and not is_late:  # a parallel branch may still reach it
                 yield from self.hold(step)
-            elif (yield Ask(question, KEEP_OR_AGAIN)).word == "keep":
+            elif (yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)).word == "keep":
                 self.journal.put(key, record | step.base)
                 return key
             else:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from . import kinds
 from .commands import AdvanceTimers, Ask, Command
 from .events import Asked, Flow
 from .identities import Identities
@@ -198,15 +199,17 @@ class Matcher(Scope):
         calls, program = self._identities.calls, step.op.blocks
         while doubt := calls.doubt(step.op, step.base.get("anchor", ""), program):
             key, record = doubt.keys[0], self.records[doubt.keys[0]]
-            question = recorded_with(key, doubt.difference) if doubt.difference else self.replacement_question(step, doubt.keys)
-            if not (step.op.blocks or (program and (self._is_overdue(record) or is_answered(self.journal, question)))):
+            if doubt.difference:
+                ask = Ask(kinds.MISMATCH, recorded_with(key, doubt.difference), KEEP_OR_AGAIN)
+            else:
+                ask = self.replacement_question(step, doubt.keys)
+            if not (step.op.blocks or (program and (self._is_overdue(record) or is_answered(self.journal, ask.question)))):
                 self._doubtful[step] = None
                 yield from self.hold(step)
                 program = self._program
                 continue
             is_in_doubt = "once" in record and not has_outcome(record)  # its own question follows
-            choices = KEEP_OR_AGAIN if doubt.difference else ["continue"]
-            if (doubt.difference and is_in_doubt) or (yield Ask(question, choices)).word == "keep":
+            if (doubt.difference and is_in_doubt) or (yield ask).word == "keep":
                 self._identities.bind(step, key)
                 self.journal.put(key, without(step.record, "state") | step.base)
                 return

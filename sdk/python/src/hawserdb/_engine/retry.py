@@ -5,14 +5,15 @@
 
 from __future__ import annotations
 
-from .journal import CHANGED, FAILED, KEEP_OR_AGAIN, STREAMED, Journal, drop_fields, is_answered, name_of_question, only
+from . import kinds
+from .journal import STREAMED, Journal, drop_fields, is_answered, name_of_question, only
 
 IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "others", "code", "anchor", "place", "side", "wait")
 
 
 def reopen(journal: Journal, *, retry: bool) -> None:
     """Forget the failure of a run. With ``retry``, or after an answer, also forget the errors that ended the run."""
-    failures = [text for text in journal.questions if text.startswith(FAILED)]
+    failures = [text for text, record in journal.questions.items() if kinds.kind_of(text, record) == kinds.FAILED]
     is_allowed = any(is_answered(journal, text) for text in failures)
     for text in [*failures, *(text for text in journal.questions if _is_about_code(journal, text))]:
         journal.forget(text)
@@ -31,5 +32,5 @@ def _is_about_code(journal: Journal, question: str) -> bool:
     """Report whether an open question is about code that differs from the records. The next code may match them again."""
     if is_answered(journal, question) or name_of_question(question) in journal.about.get("asked", ()):
         return False
-    is_about_record = journal.format >= 4 and tuple(journal.questions[question].get("choices", ())) == KEEP_OR_AGAIN
-    return is_about_record or question.startswith(CHANGED)
+    kind = kinds.kind_of(question, journal.questions[question])
+    return kind == kinds.CHANGED or (kind == kinds.MISMATCH and journal.format >= 4)

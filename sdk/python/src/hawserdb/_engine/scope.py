@@ -12,10 +12,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from .._base.errors import Invalid
+from . import kinds
 from .agenda import Agenda
-from .commands import Command
+from .commands import Ask, Command
 from .events import Asked, Flow
-from .journal import CHANGED, MAX_SHOWN, Journal, Record, Records, name_of_question
+from .journal import MAX_SHOWN, Journal, Record, Records, name_of_question
 from .operation import Code, Operation, Program, Settings
 
 MAX_GAP = 0.5  # seconds between two events that count as waiting; a longer gap means that the process was suspended
@@ -210,8 +211,10 @@ class Scope(abc.ABC):
             self._questions[text] += 1
         return f"{text} #{count}" if (count := self._questions[text]) > 1 else text
 
-    def replacement_question(self, step: Step, missing: Sequence[str]) -> str:
+    def replacement_question(self, step: Step, missing: Sequence[str]) -> Ask:
         """Return the question whether a new step may run, although the program has not reached some recorded steps."""
-        end = f", and has not come to {', '.join(map(repr, missing[:MAX_SHOWN]))}. Continue?"
-        asked = (text for text in self.journal.questions if text.endswith(end))  # by any of several parallel new steps
-        return next(asked, f"{CHANGED}: it runs step {step.key!r}{end}")
+        keys = [*missing[:MAX_SHOWN]]
+        new = f"The program has changed: it runs step {step.key!r}, and has not come to {', '.join(map(repr, keys))}. Continue?"
+        # Several parallel new steps share one question.
+        asked = (text for text, record in self.journal.questions.items() if kinds.names_missing(text, record, keys))
+        return Ask(kinds.CHANGED, next(asked, new), ["continue"], missing=keys)

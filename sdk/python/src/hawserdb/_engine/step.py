@@ -21,11 +21,11 @@ from __future__ import annotations
 
 import math
 
-from . import commands
+from . import commands, kinds
 from .agenda import SIMULTANEOUS
 from .commands import Ask, Save
 from .events import Answer, AttemptFailed, Cancelled, Ended, Flow, Seen
-from .journal import CHANGED, KEEP_OR_AGAIN, TIMED, Record, drop_fields, has_outcome, in_doubt, only, recorded_with, without
+from .journal import KEEP_OR_AGAIN, TIMED, Record, drop_fields, has_outcome, in_doubt, only, recorded_with, without
 from .operation import Kind
 from .scope import Step
 
@@ -51,7 +51,7 @@ def _flow(step: Step) -> Flow[None]:
         yield commands.Start()
         yield from _WORK[step.op.kind](step)
         if not step.is_cancelled and "unkept" in step.record:
-            yield Ask(_doubt(step), refusal=step.record["unkept"])
+            yield Ask(kinds.UNKNOWN_OUTCOME, _doubt(step), refusal=step.record["unkept"])
     yield commands.Deliver()
 
 
@@ -70,14 +70,14 @@ def _admit(step: Step) -> Flow[bool]:
         if step.op.has_args_of(record):
             return False
         step.moves_to_end = False
-        if (yield Ask(recorded_with(step.key), KEEP_OR_AGAIN)).word == "keep":
+        if (yield Ask(kinds.MISMATCH, recorded_with(step.key), KEEP_OR_AGAIN)).word == "keep":
             journal.put(step.key, record | step.base)
             return False
     elif "child" in record and not step.op.has_args_of(record):
-        is_kept = (yield Ask(recorded_with(step.key), KEEP_OR_AGAIN)).word == "keep"
+        is_kept = (yield Ask(kinds.MISMATCH, recorded_with(step.key), KEEP_OR_AGAIN)).word == "keep"
         journal.put(step.key, record | step.base if is_kept else dict(step.base))
     elif record and (doubt := _doubt(step)):
-        answer: Answer = yield Ask(doubt, refusal=record.get("unkept", ""))
+        answer: Answer = yield Ask(kinds.UNKNOWN_OUTCOME, doubt, refusal=record.get("unkept", ""))
         if answer.word != "again":
             yield _save(step, ended(step, answer.outcome) | only(record, "attached"))
             return False
@@ -90,10 +90,10 @@ def _replay_timers(step: Step) -> Flow[None]:
     if "at" in record and ("cancelled" in record or is_seen(step)):
         yield commands.AdvanceTimers(record["at"])
     if "cancelled" in record:
-        question = f"{CHANGED}: it no longer cancels step {step.key!r}. Continue?"
+        question = f"The program has changed: it no longer cancels step {step.key!r}. Continue?"
         yield commands.ExpectCancel()
         yield from scope.await_cancel(step, question)
-        yield commands.Unwind() if scope.is_unwinding else Ask(question, ["continue"])
+        yield commands.Unwind() if scope.is_unwinding else Ask(kinds.CHANGED, question, ["continue"])
         drop_fields(scope.journal, step.key, "cancelled")
 
 

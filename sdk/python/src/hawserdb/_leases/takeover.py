@@ -12,7 +12,7 @@ from typing import Any
 
 from .._base.errors import HawserError
 from .._base.version import moment as parse_time
-from .hold import Hold
+from .hold import STALLED, Hold
 from .lease import hang
 
 log = logging.getLogger("hawserdb")
@@ -23,7 +23,7 @@ LOOKBACK = datetime.timedelta(seconds=10)  # a problem this shortly before an ow
 
 def log_loss(hold: Hold, reason: str) -> None:
     """Log the loss of a claim at once. A step that hangs never notices the loss."""
-    problem = "" if "no progress" in reason else hang(hold._hang_detector.silence)
+    problem = "" if reason == STALLED else hang(hold._hang_detector.silence)
     log.warning("this process lost ownership of agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
 
 

@@ -24,7 +24,7 @@ ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
 # Errors after which the session's next sequence number may be used up, or the session may have expired.
 IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
 # Part of the error for a sequence number that is too high. Nodes report it with no code of its own.
-GAP = "would leave a gap after message"
+GAP = "sequence_gap"
 
 
 @dataclass(frozen=True)
@@ -121,7 +121,7 @@ class Sender:
                 return self._next(agent, data, headers, create)
             except HawserError as error:
                 # A session expires after a day without use. A restore from a backup sets its sequence number back.
-                if not is_old or (error.code != "request_expired" and GAP not in error.detail):
+                if not is_old or (error.code != "request_expired" and error.reason_code != GAP):
                     raise
             return self._next(agent, data, headers, create)
 
@@ -131,11 +131,11 @@ class Sender:
         try:
             answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)
         except BaseException as error:
-            if not isinstance(error, HawserError) or error.code in IN_DOUBT or GAP in error.detail:
+            if not isinstance(error, HawserError) or error.code in IN_DOUBT or error.reason_code == GAP:
                 self._session, self._sequence = secrets.token_hex(16), 0
             if isinstance(error, NotFound):
                 error.agent = agent
-            elif isinstance(error, Invalid) and 'no parameter "create"' in error.detail:
+            elif isinstance(error, Invalid) and error.reason_code == "feature_level":
                 error.advice = "The option create needs feature level 4, so upgrade all nodes to 0.3.0 or later"
             raise
         self._sequence += 1

@@ -331,7 +331,7 @@ class Transport:
             final = Unavailable(f"{error.detail}: {advice}")
         else:
             return error
-        final.__cause__ = error.__cause__
+        final.__cause__, final.reason_code = error.__cause__, error.reason_code
         return final
 
 

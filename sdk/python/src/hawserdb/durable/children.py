@@ -22,11 +22,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._base.errors import Invalid, NotFound
+from .._engine import kinds
 from .._engine.journal import drop_fields
 from . import control
 from .callee import Callee
 from .execution import Execution
-from .inspection import RunCancelled, RunFailed, reason_of
+from .inspection import RunCancelled, RunFailed
 from .journal import agent_of, child_prefix, children_of
 from .mailbox import UNSEEN, Wait, failure_of, result_of
 
@@ -104,7 +105,7 @@ class ChildWait(Wait):
                 self.mailbox.remove_child(child)
             return result_of(state)
         if state and (failure := failure_of(state)):
-            raise RunFailed(f"run {child!r} has failed: {reason_of(failure)}")
+            raise RunFailed(f"run {child!r} has failed: {kinds.reason_of(failure, state['questions'][failure])}")
         return None
 
 

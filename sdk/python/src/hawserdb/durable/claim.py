@@ -129,7 +129,7 @@ class Claim:
         except HawserError as error:
             if error.code == "message_gone" and (present := self._in_inbox(messages.consume)) != messages.consume:
                 self._write(data, labels, Messages(present, messages.send))
-            elif messages.send and (error.code in ("not_found", "permission_denied") or "inbox is full" in error.detail):
+            elif messages.send and (error.code in ("not_found", "permission_denied") or error.reason_code == "inbox_full"):
                 log.warning("%r cannot notify its parent, which will notice the end later: %s", self.own.name, error)
                 self._write(data, labels, Messages(messages.consume))
             else:

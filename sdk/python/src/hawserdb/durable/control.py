@@ -17,6 +17,8 @@ from .._base.monotonic import now
 from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import printable
+from .._engine import kinds
+from .._engine.journal import only
 from .._leases.hold import TTL, Hold
 from .._store.agent import Agent, Owned
 from . import inspection
@@ -36,7 +38,6 @@ from .journal import (
     check_is_run,
     children_of,
     format_of,
-    is_failure,
     is_retried,
     labels_of,
     values_of,
@@ -116,7 +117,7 @@ def _pack_answer(value: Any, question: str, questions: Questions, run_format: in
     kept, choices = values_of(run_format).pack("answer", value, "the answer"), questions[question].get("choices")
     if choices and kept["answer"] not in choices:
         raise Invalid(f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
-    return kept
+    return only(questions[question], *kinds.LASTING) | kept
 
 
 def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str]) -> bool:
@@ -176,9 +177,8 @@ def retry(id: str, *, hawser: Hawser | None = None) -> None:  # noqa: A002
     """
 
     def choose(questions: Questions) -> str:
-        for text, record in questions.items():
-            if is_failure(text, record.get("choices", ())):
-                return text
+        if failure := kinds.open_failure(questions):
+            return failure
         raise Invalid(f"run {id!r} has not failed, so there is nothing to retry")
 
     _answer(id, "again", hawser, choose)

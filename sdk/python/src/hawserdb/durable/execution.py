@@ -20,7 +20,8 @@ from typing import Any, NoReturn, TypeVar
 from .._base.errors import HawserError, Invalid, OwnershipLost
 from .._base.monotonic import now
 from .._codec.values import printable
-from .._engine.journal import FAILED, drop_fields, name_of_question
+from .._engine import kinds
+from .._engine.journal import drop_fields, name_of_question
 from .._engine.operation import Deadline
 from .._engine.scope import Scope
 from .._store.stream_writer import Halves, Output, encode_chunk
@@ -29,7 +30,7 @@ from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
-from .journal import Journal, values_of
+from .journal import Journal, failure_question, values_of
 from .mailbox import MESSAGES, Mailbox, Wait
 from .pauses import Pause, Pauses
 from .policy import MAX_CAUSES, is_final
@@ -304,24 +305,29 @@ class Execution:
 
     def ask(
         self,
+        kind: str,
         question: str,
         choices: Sequence[Any] = (),
         error: Exception | None = None,
         *,
         deadline: Deadline | None = None,
         default: Any = None,
+        **fields: Any,
     ) -> Any:
-        """Return the answer to a question, or stop until there is one. After the first ``deadline``, it is ``default``."""
+        """Return the answer to a question, or stop until there is one. After the first ``deadline``, it is ``default``.
+
+        The record of a new question stores ``kind`` and ``fields``.
+        """
         question = printable(question)
         offered = [self.values.pack("answer", choice, "a choice") for choice in choices]
         fallback = self.values.pack("answer", default, "the default")
-        found = self.journal.ask(question, [choice["answer"] for choice in offered])
+        found = self.journal.ask(kind, question, [choice["answer"] for choice in offered], **fields)
         due = math.inf
         if "answer" not in found and deadline:
             known = self.journal.about.get("asked", {}).get(name_of_question(question), {}) | found  # it may have been withdrawn
             due = known["until"] if "until" in known else deadline(self.clock.read())
             is_late = self.clock.skips or self.clock() >= due
-            found = self.journal.note(question, fallback if is_late else {**found, "until": due})
+            found = self.journal.note(question, {"kind": kind, **fallback} if is_late else {**found, "until": due})
             if self.clock.skips:
                 self.clock.skip_to(due)
         if "answer" not in found:
@@ -330,9 +336,9 @@ class Execution:
             self.stop(error)
         return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
 
-    def decide(self, question: str, choices: Sequence[str] = (), error: Exception | None = None) -> Any:
+    def decide(self, kind: str, question: str, choices: Sequence[str] = (), error: Exception | None = None, **fields: Any) -> Any:
         """Ask a person, and return the answer. The answer is then forgotten, so the question can be asked again."""
-        decision = self.ask(question, choices, error)
+        decision = self.ask(kind, question, choices, error, **fields)
         self.journal.forget(question)
         return decision
 
@@ -345,7 +351,8 @@ class Execution:
 
     def fail(self, error: Exception) -> NoReturn:
         """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
-        self.ask(f"{FAILED}{error}. Try it again?", ["again"], error)
+        reason = printable(str(error))
+        self.ask(kinds.FAILED, failure_question(reason), ["again"], error, reason=reason)
         raise AssertionError("unreachable: resume clears the answer to a failure before it calls the workflow")
 
     def note_error(self, key: str, error: BaseException) -> None:

@@ -19,7 +19,8 @@ from .._base.monotonic import now
 from .._base.version import Version
 from .._client.client import Hawser, client_of
 from .._codec.values import Values
-from .._engine.journal import FAILED, has_outcome
+from .._engine import kinds
+from .._engine.journal import has_outcome
 from .._leases.hold import LOG_WAIT_AFTER
 from .._store.agent import Agent
 from .._tasks.waits import block
@@ -38,7 +39,6 @@ from .journal import (
     WORKFLOW,
     agent_of,
     display_name,
-    is_failure,
     wake_of,
 )
 from .pages import steps_in
@@ -200,7 +200,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         wake = found["waits"].get("until", math.inf)
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
     steps = {key: step for key, step in steps_in(found.get("steps", {})).items() if "began" in step or state != CANCELLED}
-    failures = [text for text, choices in questions.items() if is_failure(text, choices)] if state == WAITING else []
+    failure = kinds.open_failure(found.get("questions", {})) if state == WAITING else ""
     shown = {key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)}
     if shown and state == CANCELLED and not has_running_steps(agent):
         shown = dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
@@ -208,11 +208,11 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
         workflow=display_name(version.labels[WORKFLOW]),
-        state="failed" if failures else CANCELLING if CANCELLING in version.labels and state != WAITING else state,
+        state="failed" if failure else CANCELLING if CANCELLING in version.labels and state != WAITING else state,
         owner=owner,
         updated_at=version.created_at,
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
-        reason=reason_of(failures[0]) if failures else found.get("cancelled", ""),
+        reason=kinds.reason_of(failure, found["questions"][failure]) if failure else found.get("cancelled", ""),
         questions=questions,
         steps=shown,
         unread=buffered + _count_inbox(agent) if state in (DONE, CANCELLED) else 0,
@@ -225,11 +225,6 @@ def _count_inbox(agent: Agent) -> int:
     while page := agent._db.call("GET", "messages/" + agent.name, query={"after": after}).json()["messages"]:
         count, after = count + sum(NOTICE not in message["labels"] for message in page), page[-1]["number"]
     return count
-
-
-def reason_of(failure: str) -> str:
-    """Return the error in the question of a failed run."""
-    return failure.removeprefix(FAILED).removesuffix(". Try it again?")
 
 
 def _is_in_progress(record: Mapping[str, Any]) -> bool:

@@ -13,7 +13,8 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._engine.journal import CHANGED, MAX_SHOWN, add_fields
+from .._engine import kinds
+from .._engine.journal import MAX_SHOWN, add_fields
 from .decorator import active_run, executing
 from .execution import CLEANUP, Attempt, Execution, inside, previous, setting
 from .futures import fire
@@ -104,7 +105,11 @@ def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
     """Yield the cleanup steps of a run, the last one first. They run in a separate scope."""
     if unreached := run._execution.replay.root.unreached():
         keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
-        run._execution.decide(f"{CHANGED}: it has not come to {keys}, so the cleanup may be incomplete. Continue?", ["continue"])
+        run._execution.decide(
+            kinds.CHANGED,
+            f"The program has changed: it has not come to {keys}, so the cleanup may be incomplete. Continue?",
+            ["continue"],
+        )
         for key in unreached:
             add_fields(run._execution.journal, key, optional=True)
     scope = Attempt(run._execution, CLEANUP, 0, math.inf, branch_of_caller())

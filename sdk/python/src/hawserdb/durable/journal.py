@@ -18,7 +18,8 @@ from .._base.monotonic import now
 from .._base.version import FINISHED
 from .._client.client import Hawser, client_of
 from .._codec.values import Values
-from .._engine.journal import FAILED, TIMED
+from .._engine import kinds
+from .._engine.journal import TIMED
 from .._leases.takeover import follows_expired_claim
 from .._store.agent import Agent, Owned
 from .._store.message import Messages
@@ -38,9 +39,11 @@ STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
 QUESTION, STEP = "question", "step"  # with TIMED, labels from which the nodes raise signals for questions and hung steps
 MAX_LABEL = 300  # max bytes of these labels
+QUESTION_KIND = "question_kind"  # the label with the kind of an open question; a failure takes precedence
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
 MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
-DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+SET_ASIDE = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it"
+DIED = f"{SET_ASIDE}. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
 CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
 UNREAD = "unread"  # the label of a run that is done, with the number of unread messages in its state
@@ -125,9 +128,9 @@ def check_is_run(name: str, state: Any) -> None:
         )
 
 
-def is_failure(question: str, choices: Sequence[Any]) -> bool:
-    """Report whether a question asks whether to retry a failed run."""
-    return (question.startswith(FAILED) or question == DIED) and [*choices] == ["again"]
+def failure_question(reason: str) -> str:
+    """Return the question whether to retry a run that has raised an error."""
+    return f"The run has failed: {reason}. Try it again?"
 
 
 def child_prefix(parent: str) -> str:
@@ -146,7 +149,7 @@ def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
 
 def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
     """Report whether a failed run has been answered, so that its next execution is a retry."""
-    return any("answer" in asked and (text.startswith(FAILED) or text == DIED) for text, asked in questions.items())
+    return any("answer" in asked and kinds.is_failure(text, asked) for text, asked in questions.items())
 
 
 class Flushable(Protocol):
@@ -348,11 +351,12 @@ class Journal:
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
 
-    def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
+    def ask(self, kind: str, question: str, choices: Sequence[Any], **fields: Any) -> dict[str, Any]:
         """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
         with self.changing:
             if question not in self.questions:
-                self.questions[question] = {"id": secrets.token_hex(4), **({"choices": list(choices)} if choices else {})}
+                fields |= {"choices": list(choices)} if choices else {}
+                self.questions[question] = {"id": secrets.token_hex(4), "kind": kind, **fields}
                 self._is_first_stale = True
             return self.questions[question]
 
@@ -392,7 +396,7 @@ class Journal:
                 return
             with self.changing:
                 change, labels, consumed = self._changes, self._labels(), [*self.consumed]
-                has_failed = labels[STATUS] == WAITING and any(is_failure(*asked) for asked in self.open_questions().items())
+                has_failed = labels[STATUS] == WAITING and kinds.open_failure(self.questions)
                 self._update_document()
             try:
                 notices = self._notices() if has_failed or FINISHED in labels else []
@@ -453,7 +457,10 @@ class Journal:
         if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:
             labels[LISTEN] = "true"
         elif status == WAITING:
-            labels[QUESTION] = line_of(" | ".join(self.open_questions()))
+            labels[QUESTION] = line_of(" | ".join(asked := self.open_questions()))
+            first = kinds.open_failure(self.questions) or next(iter(asked), "")
+            if kind := kinds.kind_of(first, self.questions.get(first, {})):
+                labels[QUESTION_KIND] = kind
         elif status == OPEN and (running := self._records.running):
             untimed = next((key for key, step in reversed(running.items()) if TIMED not in step), None)
             labels |= {TIMED: "true"} if untimed is None else {STEP: line_of(untimed)}

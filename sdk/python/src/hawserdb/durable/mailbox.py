@@ -25,6 +25,7 @@ from typing import Any
 
 from .._base.errors import HawserError, NotFound
 from .._base.monotonic import now
+from .._engine import kinds
 from .._store.message import Message
 from .._transport.http import Interrupt
 from .claim import MAX_PAUSE, log
@@ -41,7 +42,6 @@ from .journal import (
     WAITING,
     Journal,
     agent_of,
-    is_failure,
     values_of,
 )
 from .timers import end_suspension
@@ -243,8 +243,7 @@ class Mailbox:
 
 def failure_of(state: Mapping[str, Any]) -> str:
     """Return the open question that asks whether to retry a failed run, or an empty string."""
-    asked = state["questions"].items()
-    return next((text for text, record in asked if "answer" not in record and is_failure(text, record.get("choices", ()))), "")
+    return kinds.open_failure(state["questions"])
 
 
 def _value_of(message: Message) -> dict[str, Any]:

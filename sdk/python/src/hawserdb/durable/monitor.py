@@ -12,6 +12,7 @@ import threading
 from collections.abc import Iterator
 
 from .._base.errors import HawserError
+from .._engine import kinds
 from .._engine.journal import in_doubt
 from .._tasks.calls import in_thread
 from ._launcher import Launcher
@@ -99,7 +100,7 @@ def _check_attempt(execution: Execution, attempt: Attempt) -> None:
     if attempt.overdue == OVERDUE:
         log.warning("run %r needs manual intervention: step %r has not finished after %.0f s", execution.id, attempt.key, seconds)
         execution.is_waiting = True
-        execution.journal.ask(in_doubt(attempt.key), ())
+        execution.journal.ask(kinds.UNKNOWN_OUTCOME, in_doubt(attempt.key), ())
         execution.abandon(WAITING)
 
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from .._base.errors import HawserError, OwnershipLost, TooLarge
 from .._base.monotonic import now
-from .._engine.journal import FAILED
+from .._engine import kinds
 from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
 from .children import cancel_abandoned
@@ -28,7 +28,7 @@ from .failure import describe
 from .futures import fire
 from .inspection import RunFailed
 from .invoke import invoke
-from .journal import CANCELLED, DIED, DONE, MAX_DEATHS, OPEN, SLEEPING, WAITING, Journal
+from .journal import CANCELLED, DIED, DONE, MAX_DEATHS, OPEN, SET_ASIDE, SLEEPING, WAITING, Journal, failure_question
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
@@ -154,7 +154,7 @@ def _counted(execution: Execution) -> Iterator[None]:
     deaths = journal.deaths()
     if deaths >= MAX_DEATHS:
         log.warning("run %r needs an answer to continue: %d processes died while executing it", execution.id, deaths)
-        execution.decide(DIED, ["again"])
+        execution.decide(kinds.CRASHED, DIED, ["again"], reason=SET_ASIDE)
         deaths = SUSPECT
     if deaths >= SUSPECT:
         _isolate(execution, SUSPECT_WAIT * 4 ** (deaths - SUSPECT))
@@ -224,5 +224,5 @@ def _fail(execution: Execution, error: BaseException) -> None:
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
     reason = describe(error).removesuffix(f". {RunFailed.advice}")  # the advice is for the other run, not for this one
-    journal.ask(f"{FAILED}{reason[:MAX_REASON]}. Try it again?", ["again"])
+    journal.ask(kinds.FAILED, failure_question(reason[:MAX_REASON]), ["again"], reason=reason[:MAX_REASON])
     journal.save(WAITING)

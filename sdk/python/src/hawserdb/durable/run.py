@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, cast, overlo
 from .._base.errors import Invalid
 from .._client.aio import _throttle
 from .._codec.values import printable
+from .._engine import kinds
 from .._engine.events import Asked
 from .._engine.journal import is_answered, name_of_question
 from .._engine.operation import Deadline, Kind
@@ -216,7 +217,7 @@ class Run:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):
             raise Unwound
-        return execution.ask(question, choices, deadline=deadline, default=default)
+        return execution.ask(kinds.PROGRAM, question, choices, deadline=deadline, default=default)
 
     def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
         """Wait for the run's next message, and return it. While the run waits, it needs no process.

@@ -23,7 +23,7 @@ from typing import Any, TypeVar, cast
 
 from .._base.errors import HawserError, Invalid, TooLarge
 from .._codec.values import printable
-from .._engine import commands, events
+from .._engine import commands, events, kinds
 from .._engine import scope as scopes
 from .._engine.journal import STREAMED, Record, in_doubt
 from .._engine.operation import Deadline, Kind, Operation, Origin
@@ -199,7 +199,9 @@ class Step:
             case commands.Call():
                 return await self._call_once(command.began)
             case commands.Ask():
-                answer = execution.decide(command.question, command.choices, Invalid(command.refusal) if command.refusal else None)
+                refusal = Invalid(command.refusal) if command.refusal else None
+                fields = {"missing": command.missing} if command.missing else {}
+                answer = execution.decide(command.kind, command.question, command.choices, refusal, **fields)
                 return events.Answer(answer if isinstance(answer, str) else "", self._outcome_of(answer, None))
             case commands.ReadClock():
                 return events.Time(await self._read_clock())
@@ -337,7 +339,7 @@ class Step:
             attempt.is_over = True
             if self.policy.once:
                 ended.add_done_callback(lambda late: in_thread(self._record_late, began, late.result()))
-                execution.decide(in_doubt(self.key))
+                execution.decide(kinds.UNKNOWN_OUTCOME, in_doubt(self.key))
             return None, TimeoutError(f"step {self.key!r} timed out after {self._timeout:g} s")
         if ended[1] is not None and not isinstance(ended[1], FAILURES):
             raise ended[1]

@@ -17,7 +17,7 @@ from .._base.monotonic import now
 from .._base.version import FINISHED
 from .._client.client import Hawser
 from .._codec import state as _state
-from .._engine.journal import CHANGED
+from .._engine import kinds
 from .._leases.hold import TTL
 from .._store.batch import SaveBatcher
 from .._tasks.calls import in_thread
@@ -283,7 +283,8 @@ def _backoff(grant: Grant) -> float:
 
 def _has_stopped_for_file(journal: Journal) -> bool:
     """Report whether a worker of 0.1.0 has stopped a run because the program's file had changed. Such a run is checked again."""
-    return journal.is_old and "starts" not in journal.about and any(text.startswith(CHANGED) for text in journal.questions)
+    asked = (kinds.kind_of(text, record) for text, record in journal.questions.items())
+    return journal.is_old and "starts" not in journal.about and kinds.CHANGED in asked
 
 
 def _release(execution: Execution) -> None:

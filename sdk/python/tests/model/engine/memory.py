@@ -18,7 +18,8 @@ from dataclasses import dataclass
 
 from hawserdb._engine import commands, events
 from hawserdb._engine.engine import Engine
-from hawserdb._engine.journal import FAILED, name_of_question
+from hawserdb._engine.journal import name_of_question
+from hawserdb._engine.kinds import FAILED
 from hawserdb._engine.operation import Code, Deadline, Kind, Operation, Origin, Settings
 from hawserdb._engine.questions import withdraw_unreached
 from hawserdb._engine.retry import reopen
@@ -153,7 +154,7 @@ class Process:
             if unread < len(self.run.inbox):
                 raise self.run.violation(Invariant.MESSAGES, "lost", f"{self.run.inbox[0]} has vanished", [])
         except Failure as failure:
-            self.journal.about["failed"], self.journal.questions[FAILED] = [*failure.args], {"answer": "again"}
+            self.journal.about["failed"], self.journal.questions["Retry?"] = [*failure.args], {"kind": FAILED, "answer": "again"}
             self.world.stored, self.run.retry = self.journal.encode(), "due"
         except Stop:
             pass

@@ -1,0 +1,45 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The kinds of a run's questions. Code acts on the fields of a question's record, and never on its text."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from .._base import old_texts
+
+PROGRAM = "program"  # the workflow has called run.ask
+FAILED = "failed"  # the workflow has raised an error, which the field "reason" describes
+CRASHED = "crashed"  # the run keeps killing its workers; it has the field "reason" too
+UNKNOWN_OUTCOME = "unknown_outcome"  # a step may have had its effect
+MISMATCH = "mismatch"  # a record may belong to another call
+CHANGED = "changed"  # the code differs from the records; the field "missing" may list steps that it has not reached
+CONTEXT = "context"  # a repeated tool may have changed its agent's context twice
+LASTING = ("kind", "missing")  # the fields that stay with the answer, also in gateway/answer.go
+
+
+def kind_of(question: str, record: Mapping[str, Any]) -> str:
+    """Return the kind of a question. It may be empty if an old release has asked or answered the question."""
+    return record.get("kind") or old_texts.question_kind(question, record)
+
+
+def is_failure(question: str, record: Mapping[str, Any]) -> bool:
+    """Report whether a question asks whether to retry the run."""
+    return kind_of(question, record) in (FAILED, CRASHED)
+
+
+def open_failure(questions: Mapping[str, Mapping[str, Any]]) -> str:
+    """Return the open question that asks whether to retry the run, or an empty string."""
+    return next((text for text, record in questions.items() if "answer" not in record and is_failure(text, record)), "")
+
+
+def reason_of(question: str, record: Mapping[str, Any]) -> str:
+    """Return why a run has failed, given its open question."""
+    return str(record["reason"]) if "kind" in record else old_texts.failure_reason(question)
+
+
+def names_missing(question: str, record: Mapping[str, Any], keys: list[str]) -> bool:
+    """Report whether a question asks whether a new step may run in place of the steps with these keys."""
+    return record.get("missing") == keys if "kind" in record else old_texts.names_missing(question, keys)
