@@ -50,9 +50,9 @@ ADAPTERS = {
     "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "resumer", "errors", "store", "_migrate")),
     "openai": tuple(f"openai/{name}" for name in ("__init__", "session", "runs")),
     "claude": ("claude",),
-    "adk": ("adk",),
+    "adk": ("adk/__init__",),
     "pydantic_ai": tuple(f"pydantic_ai/{name}" for name in ("__init__", "conversations", "durability")),
-    "langchain": ("langchain",),
+    "langchain": ("langchain/__init__",),
     "a2a": ("a2a",),
 }
 BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users construct directly, besides the adapters

@@ -11,9 +11,9 @@ from langchain_core.language_models import BaseChatModel
 
 from hawserdb import langchain
 from hawserdb._adapters import release as _release
-from hawserdb.langgraph import caller
+from hawserdb.langgraph import compat as caller
 from hawserdb.openai import recorder
-from hawserdb.pydantic_ai import release
+from hawserdb.pydantic_ai import compat as release
 
 PINS = pathlib.Path(__file__).with_name("requirements.txt").read_text().split()
 ADAPTERS = [caller, langchain, recorder, release]

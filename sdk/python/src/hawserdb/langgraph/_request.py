@@ -19,7 +19,7 @@ from langgraph.checkpoint.base import EXCLUDED_METADATA_KEYS, PendingWrite
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
-from .caller import DURABILITY, NULL_TASK, Loop
+from .compat import DURABILITY, NULL_TASK, Loop
 from .errors import CannotResume
 from .record import Record, Value
 from .values import dump, load

@@ -29,7 +29,7 @@ from ._status import CANCELLED, DONE, DRAINED, EXITED, FAILED, NO_LEASE, STATUS,
 from ._stream import GraphStream
 from ._takeover import Takeover, decline
 from ._thread import CheckpointLog
-from .caller import NULL_TASK, Loop
+from .compat import NULL_TASK, Loop
 from .errors import CannotResume, ConcurrentRun
 from .labels import label_of
 from .record import Record, Value

@@ -17,7 +17,7 @@ from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from ._run import Run
-from .caller import NULL_TASK, RESUME_MAP, Loop, Progress
+from .compat import NULL_TASK, RESUME_MAP, Loop, Progress
 from .place import Place
 from .record import Record
 

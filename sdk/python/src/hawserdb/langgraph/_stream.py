@@ -27,7 +27,7 @@ from ._reconcile import LINGER, NamedText, Reconciler
 from ._shown import digest_of
 from ._status import DONE, LEASE, STATUS, WAITING, ThreadRun
 from ._thread import CheckpointLog
-from .caller import NULL_TASK, Loop, tasks_after
+from .compat import NULL_TASK, Loop, tasks_after
 from .record import Record
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task

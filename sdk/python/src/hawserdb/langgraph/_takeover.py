@@ -22,7 +22,7 @@ from ._monitor import has_queues
 from ._request import Request
 from ._status import CRASHED, DECLINED, FAILED, LEASE, RESUMES, STATUS, UNSAVED
 from ._thread import CheckpointLog
-from .caller import check_release
+from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
 from .place import place_at
 from .record import CONTENT_TYPE

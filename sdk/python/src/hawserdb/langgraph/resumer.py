@@ -24,7 +24,7 @@ from .._workers.loop import ClaimLoop, Offer, release_all
 from .._workers.queue import Claimer, Grant, Topic, checked_grace, postpone
 from ._run import topics_of
 from ._takeover import RETRY, Saver, Takeover
-from .caller import check_release
+from .compat import check_release
 from .errors import CannotResume, ConcurrentRun
 
 if TYPE_CHECKING:

@@ -56,7 +56,7 @@ from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, decline, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
-from .caller import Loop, is_walking, read, starting_run, tasks_after, updated_channels
+from .compat import Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun

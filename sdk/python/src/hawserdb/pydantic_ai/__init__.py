@@ -6,7 +6,7 @@
 from .._base.extra import extra
 
 with extra("pydantic-ai"):
-    from .release import PARTS, RELEASE
+    from .compat import PARTS, RELEASE
 
 with RELEASE.checked(PARTS):
     from .conversations import HawserConversationStore

@@ -16,13 +16,13 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
-from ._adapters.context import TrackedStep, ignores_instructions
-from ._adapters.release import Release
-from ._adapters.text_stream import StepText
-from ._base.extra import extra
-from ._codec import state as _state
-from .durable import AsyncRun, Run
-from .durable.execution import inside, setting
+from .._adapters.context import TrackedStep, ignores_instructions
+from .._adapters.release import Release
+from .._adapters.text_stream import StepText
+from .._base.extra import extra
+from .._codec import state as _state
+from ..durable import AsyncRun, Run
+from ..durable.execution import inside, setting
 
 with extra("langchain"):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
@@ -37,7 +37,7 @@ with extra("langchain"):
     from langgraph.types import Command
     from typing_extensions import NotRequired, TypedDict
 
-    from ._adapters.langchain_tokens import ModelCalls, TokenHandler
+    from .._adapters.langchain_tokens import ModelCalls, TokenHandler
 
 RELEASE = Release("LangChain", "langchain", "1.7.0")
 PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}

@@ -9,18 +9,18 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ._adapters.cache import LRUCache
-from ._adapters.jsonl import HASHED, Lines, id_in, line_of, name_of
-from ._adapters.label import labels_of, text_in
-from ._adapters.segment import savable
-from ._base.errors import Invalid, TooLarge
-from ._base.extra import extra
-from ._client.aio import _call
-from ._client.client import Hawser, client_of
-from ._codec import state as _state
-from ._store.agent import Agent
-from ._store.several import Saving, load_all
-from ._transport.folder import is_folder
+from .._adapters.cache import LRUCache
+from .._adapters.jsonl import HASHED, Lines, id_in, line_of, name_of
+from .._adapters.label import labels_of, text_in
+from .._adapters.segment import savable
+from .._base.errors import Invalid, TooLarge
+from .._base.extra import extra
+from .._client.aio import _call
+from .._client.client import Hawser, client_of
+from .._codec import state as _state
+from .._store.agent import Agent
+from .._store.several import Saving, load_all
+from .._transport.folder import is_folder
 
 with extra("adk"):
     from google.adk.errors._stale_session_error import StaleSessionError
