@@ -19,7 +19,7 @@ from pydantic_ai import RunContext
 from pydantic_ai.capabilities import CombinedCapability
 
 import hawserdb.pydantic_ai
-from hawserdb.pydantic_ai import HawserDurability, changes, durability, request
+from hawserdb.pydantic_ai import HawserDurability, changes, compat, durability, request
 
 [PIN] = [line for line in pathlib.Path(__file__).with_name("requirements.txt").read_text().split() if "pydantic-ai-slim" in line]
 
@@ -49,10 +49,10 @@ def test_other_agents_keep_the_keywords_of_a_later_release(monkeypatch: pytest.M
     context, combined = (type("Later", (kind,), {}) for kind in (RunContext, CombinedCapability))
     monkeypatch.setattr(context, "_publish_event", later)
     monkeypatch.setattr(combined, "_before_model_request_step", later)
-    monkeypatch.setattr(changes, "RunContext", context)
-    monkeypatch.setattr(request, "CombinedCapability", combined)
-    changes.watch_contexts.__wrapped__()
-    request.surround_hooks.__wrapped__()
+    monkeypatch.setattr(compat, "RunContext", context)
+    monkeypatch.setattr(compat, "CombinedCapability", combined)
+    compat.watch_contexts.__wrapped__(changes.note)
+    compat.surround_hooks.__wrapped__(request.request_of)
     ctx = types.SimpleNamespace(root_capability=None, run_id="other")
     asyncio.run(vars(context)["_publish_event"](ctx, None, new=1))
     asyncio.run(vars(combined)["_before_model_request_step"](object(), ctx, None, new=2))
@@ -62,12 +62,12 @@ def test_other_agents_keep_the_keywords_of_a_later_release(monkeypatch: pytest.M
 def test_threads_wrap_the_methods_one_after_the_other(monkeypatch: pytest.MonkeyPatch) -> None:
     seen: list[str] = []
 
-    def slowly() -> None:
+    def slowly(_: object) -> None:
         seen.append("begin")
         time.sleep(0.1)
         seen.append("end")
 
-    monkeypatch.setattr(durability, "watch_contexts", slowly)
+    monkeypatch.setattr(compat, "watch_contexts", slowly)
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(lambda _: HawserDurability(), range(2)))
     assert seen == ["begin", "end"] * 2

@@ -3,25 +3,66 @@
 
 """An adapter that patches a framework refuses a release whose patched parts differ."""
 
-import importlib
-import pathlib
+import importlib.metadata
+import importlib.util
 
 import pytest
 from langchain_core.language_models import BaseChatModel
 
-from hawserdb import langchain
 from hawserdb._adapters import release as _release
-from hawserdb.langgraph import compat as caller
-from hawserdb.openai import recorder
-from hawserdb.pydantic_ai import compat as release
+from hawserdb.adk import compat as adk
+from hawserdb.langchain import compat as langchain
+from hawserdb.langgraph import compat as langgraph
+from hawserdb.openai import compat as openai
+from hawserdb.pydantic_ai import compat as pydantic_ai
 
-PINS = pathlib.Path(__file__).with_name("requirements.txt").read_text().split()
-ADAPTERS = [caller, langchain, recorder, release]
+ADAPTERS = [adk, langchain, langgraph, openai, pydantic_ai]
+
+
+def import_again(adapter):
+    """Run a compat module, and leave the imported one unchanged."""
+    adapter.__spec__.loader.exec_module(importlib.util.module_from_spec(adapter.__spec__))
 
 
 @pytest.mark.parametrize("adapter", ADAPTERS)
-def test_the_tested_release_is_the_pinned_one(adapter):
-    assert f"{adapter.RELEASE.distribution}=={adapter.RELEASE.tested}" in PINS
+def test_the_installed_release_has_all_parts(adapter, caplog):
+    import_again(adapter)
+    assert [message for message in caplog.messages if "was tested with" not in message] == []
+
+
+@pytest.mark.parametrize("adapter", ADAPTERS)
+def test_a_newer_compatible_release_works_with_one_warning(adapter, monkeypatch, caplog):
+    monkeypatch.setattr(importlib.metadata, "version", lambda _: "99.0.0")
+    import_again(adapter)
+    assert caplog.messages
+    assert len(set(caplog.messages)) == len(caplog.messages)
+    assert all("not 99.0.0" in message for message in caplog.messages)
+
+
+@pytest.mark.parametrize(
+    ("adapter", "path"),
+    [
+        (langchain, "langgraph._internal._constants.CONFIG_KEY_READ"),
+        (langgraph, "langgraph._internal._typing.MISSING"),
+        (openai, "agents.memory.session._await_mutation"),
+        (pydantic_ai, "pydantic_ai._enqueue.run_queue"),
+    ],
+)
+def test_a_failed_private_import_names_the_tested_release(adapter, path, monkeypatch):
+    monkeypatch.delattr(path)
+    with pytest.raises(ImportError, match=f"does not work with .*{path.rpartition('.')[2]}.*pip install .*=="):
+        import_again(adapter)
+
+
+def test_a_changed_key_of_langgraph_causes_a_warning(monkeypatch, caplog):
+    monkeypatch.setattr("langgraph._internal._constants.CONFIG_KEY_RESUMING", "other")
+    import_again(langgraph)
+    assert "may not work: the value of langgraph._internal._constants.CONFIG_KEY_RESUMING has changed" in caplog.text
+
+
+@pytest.mark.parametrize(("module", "adapter"), [("langgraph.caller", langgraph), ("pydantic_ai.release", pydantic_ai)])
+def test_the_released_module_names_still_import(module, adapter):
+    assert importlib.import_module("hawserdb." + module).RELEASE is adapter.RELEASE
 
 
 @pytest.mark.parametrize("adapter", ADAPTERS)

@@ -13,6 +13,7 @@ from uuid import UUID
 from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.outputs import LLMResult
 
+from .compat import StreamingHandler
 from .text_stream import TextStream
 
 NO_STREAM = "nostream"  # LangGraph's tag for a model whose text is not for users
@@ -52,7 +53,7 @@ class ModelCalls:
             self.text.replace("".join(visible))
 
 
-class TokenHandler(BaseCallbackHandler):
+class TokenHandler(StreamingHandler, BaseCallbackHandler):
     """Makes chat models stream. ``find`` selects the step for the metadata of a call, or returns None to ignore the call.
 
     ``on_hidden`` receives the whole text of each model that has the tag ``nostream``.
@@ -66,12 +67,6 @@ class TokenHandler(BaseCallbackHandler):
     ) -> None:
         self._find, self._on_hidden = find, on_hidden
         self._calls: dict[UUID, ModelCalls] = {}
-
-    def tap_output_iter(self, run_id: UUID, output: Any) -> Any:
-        """Return the output unchanged. LangChain streams a model only if a handler has the two tap methods."""
-        return output
-
-    tap_output_aiter = tap_output_iter
 
     def on_chat_model_start(self, *_: Any, run_id: UUID, **options: Any) -> None:
         """Assign a call to its step."""

@@ -23,13 +23,15 @@ from .._store.several import Saving, load_all
 from .._transport.folder import is_folder
 
 with extra("adk"):
-    from google.adk.errors._stale_session_error import StaleSessionError
+    from google.adk.errors import StaleSessionError
     from google.adk.errors.already_exists_error import AlreadyExistsError
     from google.adk.errors.session_not_found_error import SessionNotFoundError
     from google.adk.events import Event, EventActions
     from google.adk.platform import time, uuid
     from google.adk.sessions import BaseSessionService, Session, State
     from google.adk.sessions.base_session_service import GetSessionConfig, ListSessionsResponse
+
+from . import compat
 
 HEAD = "adk.session"  # the labels that repeat a session's first line, for listings
 
@@ -99,7 +101,7 @@ class HawserSessionService(BaseSessionService):
         names = [self._name(app_name), self._name(app_name, user_id)]
         session = _session(app_name, user_id, session_id, head, await _call(self._load, names), names)
         session.events = events
-        session._storage_update_marker = str(version)
+        compat.set_version(session, version)
         return session
 
     async def list_sessions(self, *, app_name: str, user_id: str | None = None) -> ListSessionsResponse:
@@ -126,7 +128,7 @@ class HawserSessionService(BaseSessionService):
             owner, session = id_in(app, user, user_id, stored_user), id_in(user, name, stored_session)
             if owner is not None and session is not None:
                 listed = _session(app_name, owner, session, about, states, [app, user])
-                listed._storage_update_marker = str(versions[name])
+                compat.set_version(listed, versions[name])
                 sessions.append(listed)
         return sorted(sessions, key=lambda listed: (listed.last_update_time, listed.user_id, listed.id))
 
@@ -155,13 +157,12 @@ class HawserSessionService(BaseSessionService):
         """Append events to a session atomically. The call is safe to retry: the same events are not appended twice."""
         complete = [event for event in events if not event.partial]
         for event in complete:
-            self._apply_temp_state(session, event)
-            self._trim_temp_delta_state(event)
+            compat.move_temp_state(self, session, event)
         if complete:
             await _call(self._append, session, complete)
         if session.events[-len(complete) :] != complete:
             for event in complete:
-                self._commit_event_to_session(session, event)
+                compat.commit_event(self, session, event)
         return events
 
     def _append(self, session: Session, events: Sequence[Event]) -> None:
@@ -197,16 +198,16 @@ class HawserSessionService(BaseSessionService):
 
         labels, beside = (lambda: labels_of(HEAD, json.dumps(head))), self._shared(session.app_name, session.user_id, values)
         with lines.turn:  # parallel agents share the session
-            if session._storage_update_marker != str(lines.version):
+            if compat.version_of(session) != str(lines.version):
                 lines.read()
             try:
                 lines.change(add, labels, beside)
             # Too large for a multi-agent save, so save the events first and then commit them with the other states.
             except TooLarge:
                 lines.change(put)
-                session._storage_update_marker = str(lines.version)
+                compat.set_version(session, lines.version)
                 lines.change(add, labels, beside)
-            session._storage_update_marker = str(lines.version)
+            compat.set_version(session, lines.version)
             session.last_update_time = events[-1].timestamp
 
     def _shared(self, app_name: str, user_id: str, values: Values) -> Callable[[], Sequence[Saving]]:
@@ -269,8 +270,8 @@ def _wanted(lines: list[bytes], config: GetSessionConfig | None) -> list[bytes]:
 
 def _is_stale(session: Session, version: int, head: Head, events: list[bytes]) -> bool:
     """Report whether the stored session has events that ``session`` lacks."""
-    if session._storage_update_marker is not None:
-        return session._storage_update_marker != str(version)
+    if compat.version_of(session) is not None:
+        return compat.version_of(session) != str(version)
     if head["updated"] <= session.last_update_time:  # the session was created by hand, or by another service
         return False
     return [json.loads(line)["id"] for line in events[-1:]] != [event.id for event in session.events[-1:]]

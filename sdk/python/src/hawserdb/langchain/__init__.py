@@ -17,7 +17,6 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
 from .._adapters.context import TrackedStep, ignores_instructions
-from .._adapters.release import Release
 from .._adapters.text_stream import StepText
 from .._base.extra import extra
 from .._codec import state as _state
@@ -27,11 +26,9 @@ from ..durable.execution import inside, setting
 with extra("langchain"):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
     from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
-    from langchain_core.language_models import BaseChatModel
     from langchain_core.messages import BaseMessage, SystemMessage, ToolMessage, messages_from_dict, messages_to_dict
     from langchain_core.outputs import ChatGeneration, LLMResult
     from langchain_core.runnables.config import merge_configs, var_child_runnable_config
-    from langgraph._internal._constants import CONFIG_KEY_READ
     from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
     from langgraph.managed.base import ManagedValue
     from langgraph.types import Command
@@ -39,8 +36,8 @@ with extra("langchain"):
 
     from .._adapters.langchain_tokens import ModelCalls, TokenHandler
 
-RELEASE = Release("LangChain", "langchain", "1.7.0")
-PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
+from . import compat
+
 COMMANDS = JsonPlusSerializer()
 FIELD = "hawser_middleware"  # a state field with the middleware's token; it appears in no input, output or checkpoint
 MODEL = "the middleware after HawserMiddleware"  # the name in errors for the only code in a model step that receives the context
@@ -170,7 +167,7 @@ def _other_call() -> tuple[HawserMiddleware, str] | None:
     """Return the middleware and the step key for a model call that an agent makes outside its own steps, or None."""
     config = var_child_runnable_config.get() or {}
     try:
-        middleware = _by_token[config["configurable"][CONFIG_KEY_READ]([FIELD])[FIELD]]
+        middleware = _by_token[compat.read_state(config, FIELD)]
     except KeyError:  # the call is in no graph, or in a graph without the middleware
         return None
     if inside.get() is not middleware._attempt:
@@ -181,12 +178,7 @@ def _other_call() -> tuple[HawserMiddleware, str] | None:
 
 @functools.cache
 def _record_other_calls() -> None:
-    """Wrap the calls of all chat models, because no hook of LangChain surrounds other middleware's hooks.
-
-    A call outside of an agent with HawserMiddleware passes through.
-    """
-    RELEASE.check(PARTS)
-    generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
+    """Record the calls of all chat models. A call outside of an agent with HawserMiddleware passes through."""
 
     def dump(result: LLMResult) -> Any:
         return [
@@ -196,17 +188,13 @@ def _record_other_calls() -> None:
     def load(record: Any) -> LLMResult:
         return LLMResult(generations=[[ChatGeneration(message=item) for item in messages_from_dict(batch)] for batch in record])
 
-    @functools.wraps(generate)
-    def recorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **kwargs: Any) -> LLMResult:
-        call = functools.partial(generate, self, messages, *args, **kwargs)
+    def recorded(call: Callable[[], LLMResult], messages: list[list[BaseMessage]]) -> LLMResult:
         if not (record := _other_call()):
             return call()
         middleware, key = record
         return load(middleware._blocking.step(key, lambda _: dump(call()), [middleware._compared(batch) for batch in messages]))
 
-    @functools.wraps(agenerate)
-    async def arecorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **kwargs: Any) -> LLMResult:
-        call = functools.partial(agenerate, self, messages, *args, **kwargs)
+    async def arecorded(call: Callable[[], Awaitable[LLMResult]], messages: list[list[BaseMessage]]) -> LLMResult:
         if not (record := _other_call()) or not isinstance(record[0]._run, AsyncRun):
             return await call()
         middleware, key = record
@@ -216,7 +204,7 @@ def _record_other_calls() -> None:
 
         return load(await middleware._async.step(key, ask, [middleware._compared(batch) for batch in messages]))
 
-    BaseChatModel.generate, BaseChatModel.agenerate = recorded, arecorded  # type: ignore[method-assign]
+    compat.wrap_chat_models(recorded, arecorded)
 
 
 def _answer(request: ModelRequest[Any], recorded: Any) -> ModelResponse[Any]:

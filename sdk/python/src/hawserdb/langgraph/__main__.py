@@ -21,6 +21,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from .._base.errors import HawserError, Invalid, NotFound, Unavailable
 from ._migrate import Report, copy_threads, verify_threads
+from .compat import postgres_cursor
 from .saver import HawserSaver
 
 PERIOD = 5.0  # seconds between two progress lines
@@ -137,7 +138,7 @@ def postgres(address: str) -> Iterator[BaseCheckpointSaver[Any]]:
         raise missing("langgraph-checkpoint-postgres 'psycopg[binary]'") from None
     try:
         with PostgresSaver.from_conn_string(address) as saver:
-            with saver._cursor() as cursor:
+            with postgres_cursor(saver) as cursor:
                 cursor.execute("SELECT task_path FROM checkpoint_writes LIMIT 0")
             yield saver
     except psycopg.errors.UndefinedTable:

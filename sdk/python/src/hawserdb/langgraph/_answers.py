@@ -11,13 +11,13 @@ from typing import Any, NamedTuple, Protocol
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, convert_to_messages
 from langchain_core.runnables import RunnableConfig
-from langgraph._internal._typing import MISSING
 from langgraph.channels.base import BaseChannel
 from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.base import DeltaChannelHistory
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
 from ._shown import digest_of
+from .compat import empty_channel
 from .place import Place
 from .record import Record, Value
 from .transcript import is_transcript, load_transcript
@@ -81,7 +81,7 @@ def load_messages(saver: Reader, place: Place, record: Record, spec: object, *, 
         channel = delta = spec.from_checkpoint(history.get("seed", []))
         delta.replay_writes(history["writes"])
     else:
-        channel = spec.from_checkpoint(MISSING)
+        channel = empty_channel(spec)
     value = channel.get() if channel.is_available() else None
     if with_writes and (writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]):
         with contextlib.suppress(Exception):  # writes that the reducer rejects fail the run, and never join the thread

@@ -13,16 +13,15 @@ The cache also has entries for groups of consecutive messages, so that a long li
 
 from __future__ import annotations
 
-import collections
-import operator
 from collections.abc import Iterable, Sequence
-from itertools import chain, compress, repeat
+from itertools import chain
 from typing import Any, TypeVar
 
 import ormsgpack
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, SystemMessage, ToolMessage
 from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+
+from .compat import extra_of, is_plain_message, is_standard, new_messages
 
 T = TypeVar("T")
 
@@ -44,7 +43,6 @@ _EXACT = (
 )
 _CLASSES: dict[str, type[BaseMessage]] = {cls.__name__: cls for cls in (AIMessage, HumanMessage, SystemMessage, ToolMessage)}
 _NAMES = {cls: name for name, cls in _CLASSES.items()}  # a subclass may have its own serializers and validators
-_extra_of = operator.attrgetter("__pydantic_extra__")
 _EXT8, _EXT16, _EXT32, _ARRAY16, _ARRAY32 = 0xC7, 0xC8, 0xC9, 0xDC, 0xDD  # type codes of msgpack
 
 
@@ -94,7 +92,7 @@ _cache = _Cache()
 
 def dumps_typed(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
     """Return the same result as ``serde.dumps_typed``."""
-    if type(value) is not list or _NAMES.keys().isdisjoint(map(type, value)) or not _is_standard(serde):
+    if type(value) is not list or _NAMES.keys().isdisjoint(map(type, value)) or not is_standard(serde):
         return serde.dumps_typed(value)
     items = value.copy()
     data = _ListWriter(serde).write(_groups(items))
@@ -144,7 +142,7 @@ class _ListWriter:
 
 def loads_typed(serde: SerializerProtocol, kind: str, data: bytes) -> Any:
     """Return the same result as ``serde.loads_typed``."""
-    parts = _split(data) if kind == _MSGPACK and _is_standard(serde) else []
+    parts = _split(data) if kind == _MSGPACK and is_standard(serde) else []
     groups = [(group, _cache.get(b"".join(group))) for group in _groups(parts)]
     if not any(entry for _, entry in groups) and not any(map(_cache.get, parts)):
         return serde.loads_typed((kind, data))
@@ -157,43 +155,23 @@ def _groups(items: list[T]) -> list[list[T]]:
     return [items[at : at + GROUP] for at in range(0, end, GROUP)] + [[item] for item in items[end:]]
 
 
-def _is_standard(serde: SerializerProtocol) -> bool:
-    """Report whether a serializer is LangGraph's own. Its allowlists and its pickle fallback do not affect cached messages."""
-    return type(serde) is JsonPlusSerializer and not getattr(serde, "_custom_unpack_ext_hook", True)
-
-
 def _fingerprint(items: Sequence[Any]) -> bytes | None:
     """Return the fingerprint of consecutive messages, or None if the items cannot be cached."""
     names = [*map(_NAMES.get, map(type, items))]
     if None in names:
         return None
     try:
-        fingerprint = ormsgpack.packb([names, [*map(vars, items)], [*map(_extra_of, items)]], option=_EXACT)
+        fingerprint = ormsgpack.packb([names, [*map(vars, items)], [*map(extra_of, items)]], option=_EXACT)
     except ormsgpack.MsgpackEncodeError:
         return None
     return fingerprint if len(fingerprint) <= MAX_FINGERPRINT * len(items) else None
 
 
 def _build(fingerprints: Iterable[bytes]) -> list[Any]:
-    """Return new messages from fingerprints, without validation.
-
-    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so they cause few
-    collections. Many collections would move the messages to the oldest generation, whose collections scan the whole heap.
-    """
+    """Return new messages from fingerprints, without validation."""
     parts = [*chain.from_iterable(map(ormsgpack.unpackb, fingerprints))]
     names, fields, extras = ([*chain.from_iterable(parts[column::3])] for column in range(3))
-    messages: list[Any] = [*map(object.__new__, map(_CLASSES.__getitem__, names))]
-    attributes: dict[str, Iterable[object]] = {
-        "__dict__": fields,
-        "__pydantic_extra__": extras,
-        "__pydantic_fields_set__": map(set, fields),
-        "__pydantic_private__": repeat(None),
-    }
-    for name, values in attributes.items():
-        collections.deque(map(object.__setattr__, messages, repeat(name), values), maxlen=0)
-    for message in compress(messages, extras):
-        message.__pydantic_fields_set__.update(_extra_of(message))
-    return messages
+    return new_messages(map(_CLASSES.__getitem__, names), fields, extras)
 
 
 def _read(serde: SerializerProtocol, groups: Iterable[tuple[list[bytes], _Entry | None]]) -> list[Any]:
@@ -218,10 +196,7 @@ def _parse(serde: SerializerProtocol, parts: list[bytes], entry: _Entry | None) 
     else:
         items = [serde.loads_typed((_MSGPACK, parts[0]))]
     if entry and _fingerprint(items) == entry.fingerprint:
-        entry.round_trips = all(
-            item.__pydantic_fields_set__ == {*vars(item), *(_extra_of(item) or ())} and item.__pydantic_private__ is None
-            for item in items
-        )
+        entry.round_trips = all(map(is_plain_message, items))
     return items
 
 

@@ -19,7 +19,7 @@ from langgraph.checkpoint.base import EXCLUDED_METADATA_KEYS, PendingWrite
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
 
-from .compat import DURABILITY, NULL_TASK, Loop
+from .compat import DURABILITY, ERROR_PREFIX, NULL_TASK, PRIVATE_PREFIX, Loop
 from .errors import CannotResume
 from .record import Record, Value
 from .values import dump, load
@@ -29,7 +29,7 @@ SECTIONS = ("configurable", "metadata")
 THREAD_ID = ("configurable", "thread_id")
 OPTIONS = ("recursion_limit", "max_concurrency", "run_name")
 SIDES = ("before", "after")
-INTERNAL = ("__pregel_", "__hawser_")
+INTERNAL = (PRIVATE_PREFIX, "__hawser_")
 SCALARS = (str, int, float, bool, type(None))
 LEAVES = (*SCALARS, uuid.UUID, datetime.date, datetime.datetime, decimal.Decimal)
 SECRET = re.compile("^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE)  # includes LangGraph's words for traces
@@ -172,7 +172,7 @@ def is_by_id(answer: object) -> bool:
 
 def _questions(writes: Sequence[PendingWrite]) -> list[tuple[str, str]]:
     """Return the task and the id of each interrupt whose task has not finished."""
-    finished = {task for task, channel, _ in writes if channel not in (INTERRUPT, RESUME) and not channel.startswith("__error")}
+    finished = {task for task, channel, _ in writes if channel not in (INTERRUPT, RESUME) and not channel.startswith(ERROR_PREFIX)}
     return [
         (task, question.get("id", "") if isinstance(question, dict) else getattr(question, "id", ""))
         for task, channel, value in writes

@@ -82,7 +82,7 @@ class Run:
         self._was_running = False  # whether the thread had work left when the run became idle
         self._unsaved: dict[str, str] | None = None  # the labels that must still replace the lease
         handler = _AsyncEnd(self) if isinstance(loop.manager, AsyncRunManager) else _End(self)
-        loop.manager.handlers = [*loop.manager.handlers, handler]
+        loop.add_handlers(handler, inherited=False)
 
     def acquire_lock(self, wait: float) -> None:
         """Acquire the lock, unless the run has it or needs none."""

@@ -17,11 +17,11 @@ from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from ._run import Run
-from .compat import NULL_TASK, RESUME_MAP, Loop, Progress
+from .compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
 from .place import Place
 from .record import Record
 
-SCOPE = "__pregel_hawser_scope"  # the key in a run's config; LangGraph's debug output omits keys with this prefix
+SCOPE = PRIVATE_PREFIX + "hawser_scope"  # the key in a run's config
 REQUEST = "request"  # the label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph
 BREAKPOINT = "breakpoint"  # the label of a checkpoint that follows a node in interrupt_after
 

@@ -61,7 +61,7 @@ class GraphStream(BaseCallbackHandler):
         self._namespaces: dict[UUID, str] = {}  # of the running tasks
         self._finished: dict[str, Output] = {}  # of the tasks that have streamed and succeeded, by name
         tokens = TokenHandler(self._calls_of, lambda text: reconciler.withheld.add(digest_of(text)))
-        loop.manager.inheritable_handlers = [*loop.manager.inheritable_handlers, self, tokens]
+        loop.add_handlers(self, tokens, inherited=True)
 
     def begin(self, record: Record | None, *, continues: bool) -> None:
         """Reconcile the stream with the checkpoint at which the run starts, before any task streams."""

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Determines why LangGraph reads a checkpoint, and gives access to the loop of a starting run.
+"""Every use of the private parts of LangGraph, of its checkpointers, and of the Pydantic models that are its messages.
 
 LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call stack for
 LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint, and no
@@ -10,17 +10,28 @@ other process can take it over.
 
 from __future__ import annotations
 
+import collections
+import contextlib
 import contextvars
 import functools
 import inspect
 import linecache
+import operator
 import weakref
-from collections.abc import Callable, Container, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from itertools import compress, repeat
 from types import FrameType
 from typing import Any, TypeVar
 
+import ormsgpack
+from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.callbacks.manager import BaseRunManager
+from langchain_core.messages import BaseMessage
+from langgraph.channels.base import BaseChannel
 from langgraph.checkpoint.base import Checkpoint
+from langgraph.checkpoint.serde import types
+from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.checkpoint.serde.types import INTERRUPT
 from langgraph.constants import TAG_HIDDEN
 from langgraph.errors import GraphInterrupt
@@ -31,6 +42,8 @@ from .._client.aio import _call
 T = TypeVar("T")
 DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some
 RELEASE = Release("LangGraph", "langgraph", "1.3.5")
+CHECKPOINT = Release("LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1")
+POSTGRES = Release("LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0")
 PARTS = {
     "langgraph.pregel._loop.SyncPregelLoop.__enter__": "self",
     "langgraph.pregel._loop.AsyncPregelLoop.__aenter__": "self",
@@ -42,7 +55,33 @@ PARTS = {
 # LangGraph's keys in ``configurable``.
 DURABILITY, RUNTIME = "__pregel_durability", "__pregel_runtime"
 RESUMING, RESUME_MAP = "__pregel_resuming", "__pregel_resume_map"
+REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
+PRIVATE_PREFIX = "__pregel_"  # begins all of these keys; LangGraph's debug output omits such keys
+
+ERROR_PREFIX = "__error"  # begins the names of the channels that a failed task writes
 NULL_TASK = "00000000-0000-0000-0000-000000000000"  # the task of the writes of a Command
+
+# The saver reads these parts with defaults, so a change would cause no error.
+_KEYS = {"DURABILITY": DURABILITY, "RUNTIME": RUNTIME, "RESUMING": RESUMING, "RESUME_MAP": RESUME_MAP, "REPLAY_STATE": REPLAYS}
+_FIELDS = "checkpoint checkpoint_config input interrupt_after interrupt_before manager status step stop tasks"
+_READ = {
+    "langgraph._internal._constants.NULL_TASK_ID": "=" + NULL_TASK,
+    **{f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key for name, key in _KEYS.items()},
+    **{f"langgraph.pregel._loop.PregelLoop.{name}": "" for name in _FIELDS.split()},
+    **{f"langgraph.pregel.main.Pregel.{name}": "" for name in ("bulk_update_state", "abulk_update_state")},
+}
+
+with RELEASE.checked({}):
+    from langgraph._internal._typing import MISSING
+
+RELEASE.warn(PARTS | _READ, 'takeover, stream=True and writers="one" may not work')
+CHECKPOINT.check({})
+
+# Transcripts have no public classes. These are None before langgraph-checkpoint 4.4.
+TranscriptWrite: Any = getattr(types, "_TranscriptWrite", None)
+TranscriptRef: Any = getattr(types, "_TranscriptRef", None)
+
+extra_of = operator.attrgetter("__pydantic_extra__")  # the public model_extra would run Python code for each message
 
 _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar("hawserdb callers", default=())
 
@@ -122,6 +161,13 @@ class Loop:
     def configure(self, key: str, value: object, section: str = "configurable") -> None:
         """Set a value in the config that the graph's nodes and saves receive."""
         self.config[section][key] = self._loop.checkpoint_config[section][key] = value
+
+    def add_handlers(self, *handlers: BaseCallbackHandler, inherited: bool) -> None:
+        """Add callbacks to the run, which has already started. Only its tasks and their calls get the ``inherited`` ones."""
+        if inherited:
+            self.manager.inheritable_handlers = [*self.manager.inheritable_handlers, *handlers]
+        else:
+            self.manager.handlers = [*self.manager.handlers, *handlers]
 
     def take_input(self) -> None:
         """Make a subgraph apply its input, although its parent resumes."""
@@ -235,3 +281,61 @@ async def read(function: Callable[..., T], *args: Any) -> T:
         return await _call(function, *args)
     finally:
         _awaiting.reset(token)
+
+
+def empty_channel(spec: BaseChannel[Any, Any, Any]) -> BaseChannel[Any, Any, Any]:
+    """Return a channel without a value. LangGraph does not export its marker for a missing value."""
+    channel: BaseChannel[Any, Any, Any] = spec.from_checkpoint(MISSING)
+    return channel
+
+
+def new_transcript(id: str, entries: Iterable[tuple[int, str, Any]]) -> object:  # noqa: A002
+    """Return a whole transcript. Each entry has its position, the id of its message, and its value."""
+    return types._Transcript(id, [types._TranscriptEntry(*entry) for entry in entries], has_later_entries=False)
+
+
+def postgres_cursor(saver: Any) -> contextlib.AbstractContextManager[Any]:
+    """Return a cursor of a ``PostgresSaver``. No public method takes the saver's lock, and a connection from its pool."""
+    _check_postgres()
+    cursor: contextlib.AbstractContextManager[Any] = saver._cursor()
+    return cursor
+
+
+@functools.cache
+def _check_postgres() -> None:
+    POSTGRES.check({"langgraph.checkpoint.postgres.PostgresSaver._cursor": ""})
+
+
+def raw_serializer() -> JsonPlusSerializer:
+    """Return a serializer that keeps objects as their stored bytes, so that it needs none of their classes."""
+    return JsonPlusSerializer(__unpack_ext_hook__=ormsgpack.Ext)
+
+
+def is_standard(serde: SerializerProtocol) -> bool:
+    """Report whether a serializer is LangGraph's own. Its allowlists and its pickle fallback do not affect cached messages."""
+    return type(serde) is JsonPlusSerializer and not getattr(serde, "_custom_unpack_ext_hook", True)
+
+
+def new_messages(classes: Iterable[type[BaseMessage]], fields: list[dict[str, Any]], extras: list[object]) -> list[Any]:
+    """Create messages as Pydantic's ``model_construct`` does, which is too slow for long lists.
+
+    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so they cause few
+    collections. Many collections would move the messages to the oldest generation, whose collections scan the whole heap.
+    """
+    messages: list[Any] = [*map(object.__new__, classes)]
+    attributes: dict[str, Iterable[object]] = {
+        "__dict__": fields,
+        "__pydantic_extra__": extras,
+        "__pydantic_fields_set__": map(set, fields),
+        "__pydantic_private__": repeat(None),
+    }
+    for name, values in attributes.items():
+        collections.deque(map(object.__setattr__, messages, repeat(name), values), maxlen=0)
+    for message in compress(messages, extras):
+        message.__pydantic_fields_set__.update(extra_of(message))
+    return messages
+
+
+def is_plain_message(message: BaseMessage) -> bool:
+    """Report whether :func:`new_messages` restores all state of a message from its fields."""
+    return message.__pydantic_fields_set__ == {*vars(message), *(extra_of(message) or ())} and message.__pydantic_private__ is None

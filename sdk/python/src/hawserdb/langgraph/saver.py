@@ -56,7 +56,7 @@ from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, decline, takeovers
 from ._thread import Change, CheckpointLog, RecordVersion, newest_first
-from .compat import Loop, is_walking, read, starting_run, tasks_after, updated_channels
+from .compat import REPLAYS, Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
 from .errors import ConcurrentRun as ConcurrentRun
@@ -83,7 +83,6 @@ SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier rele
 FOLLOWS = "__hawser_follows"
 CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: the child's record
 RESUMED = "resumed"  # the label of a checkpoint that a resumed run has saved
-REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
 
 
 class HawserSaver(BaseCheckpointSaver[str]):

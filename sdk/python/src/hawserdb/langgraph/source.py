@@ -17,13 +17,13 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-import ormsgpack
 from langgraph.checkpoint.base import BaseCheckpointSaver, CheckpointTuple
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._base.errors import HawserError, Invalid
+from .compat import postgres_cursor, raw_serializer
 from .place import Place
 
 PAGE = 1000  # places per query
@@ -71,7 +71,7 @@ class Source:
     def _rows(self, query: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Yield the rows of a query. Exhaust the iterator before the next query, because it holds the connection."""
         saver: Any = self.saver
-        cursors: contextlib.AbstractContextManager[Any] = saver._cursor() if self._mark == "%s" else saver.cursor(transaction=False)
+        cursors = postgres_cursor(saver) if self._mark == "%s" else saver.cursor(transaction=False)
         with cursors as cursor:
             cursor.execute(query.replace("?", self._mark), values)
             for row in cursor:
@@ -155,7 +155,7 @@ def verbatim(source: S, target: T) -> tuple[S, T]:
     if not _is_known(source.serde) or not _is_known(target.serde):
         return source, target
     source, target = copy.copy(source), copy.copy(target)
-    as_bytes = JsonPlusSerializer(__unpack_ext_hook__=ormsgpack.Ext)
+    as_bytes = raw_serializer()
     for saver in (source, target):
         serde = saver.serde
         saver.serde = EncryptedSerializer(serde.cipher, as_bytes) if isinstance(serde, EncryptedSerializer) else as_bytes

@@ -13,25 +13,23 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from langgraph.checkpoint.serde import types
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
+from .compat import TranscriptRef, TranscriptWrite, new_transcript
 from .record import Value
 
 KIND = "hawser-transcript"
-_Write: Any = getattr(types, "_TranscriptWrite", None)
-_Ref: Any = getattr(types, "_TranscriptRef", None)
 
 
 def is_transcript(value: object) -> bool:
     """Report whether a channel value is a transcript write or a transcript reference."""
-    return _Write is not None and isinstance(value, (_Write, _Ref))
+    return TranscriptWrite is not None and isinstance(value, (TranscriptWrite, TranscriptRef))
 
 
 def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value]) -> Value:
     """Serialize a transcript from the entries of a known value and the new entries."""
-    if isinstance(value, _Ref):
-        value = _Write(value.transcript_id, value.head, value.head)
+    if isinstance(value, TranscriptRef):
+        value = TranscriptWrite(value.transcript_id, value.head, value.head)
     pieces = [value.transcript_id.encode()]
     if value.base:
         pieces += _find(value.parent_transcript_id or value.transcript_id, value.base, known)
@@ -45,7 +43,7 @@ def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value
 
 def ref_to(value: Value) -> Any:
     """Return the reference to a transcript that a checkpoint contains."""
-    return _Ref(value.pieces[0].decode(), len(value.pieces) - 1)
+    return TranscriptRef(value.pieces[0].decode(), len(value.pieces) - 1)
 
 
 def load_transcript(serde: SerializerProtocol, ref: Any, known: Iterable[Value]) -> Any:
@@ -54,8 +52,8 @@ def load_transcript(serde: SerializerProtocol, ref: Any, known: Iterable[Value])
     for seq, piece in enumerate(_find(ref.transcript_id, ref.head, known), 1):
         head, _, data = piece.partition(b"\n")
         message_id, kind = json.loads(head)
-        entries.append(types._TranscriptEntry(seq, message_id, serde.loads_typed((kind, data))))
-    return types._Transcript(ref.transcript_id, entries, has_later_entries=False)
+        entries.append((seq, message_id, serde.loads_typed((kind, data))))
+    return new_transcript(ref.transcript_id, entries)
 
 
 def _find(id: str, length: int, known: Iterable[Value]) -> tuple[bytes, ...]:  # noqa: A002

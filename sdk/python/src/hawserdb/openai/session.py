@@ -5,30 +5,20 @@
 
 from __future__ import annotations
 
-import dataclasses
 import itertools
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from typing import Any
 
 from agents.items import TResponseInputItem
 from agents.memory import SessionABC, SessionSettings
-from agents.memory.session import _await_mutation
 from agents.memory.session_settings import coerce_session_settings
 
 from .._adapters.jsonl import Lines, line_of, name_of
 from .._base.errors import Invalid
 from .._client.aio import _call
 from .._client.client import Hawser, client_of
-
-
-@dataclasses.dataclass(frozen=True)
-class _Snapshot:
-    """The newest items of a session, in the form that the SDK's compaction expects from its own sessions."""
-
-    items: list[TResponseInputItem]
-    complete: bool
-    replace_suffix: Callable[[int, list[TResponseInputItem]], Awaitable[bool]]
+from . import compat
 
 
 class HawserSession(SessionABC):
@@ -58,19 +48,15 @@ class HawserSession(SessionABC):
         """Return the history, or its newest ``limit`` items, oldest first."""
         if limit is None and self.session_settings:
             limit = self.session_settings.limit
-        # The SDK needs the limit to drop tool results whose calls were cut off. Older releases lack this hook.
-        if hasattr(self, "_take_history_window") and (window := self._take_history_window()):
-            window.limit = limit
+        compat.report_limit(self, limit)
         lines = await _call(self._lines.read) or []
         if limit is not None:
             lines = lines[-limit:] if limit > 0 else []
         return [json.loads(line) for line in lines]
 
-    _windowed_get_items = get_items  # the SDK offers its window only to this method, and not to a subclass's override
-
-    async def _get_compaction_snapshot(
+    async def _snapshot_for_compaction(
         self, limit: int, *, prune_prefix: Callable[[TResponseInputItem], bool] | None = None
-    ) -> _Snapshot | None:
+    ) -> compat.Snapshot | None:
         """Return the newest items for the SDK's compaction, which can then replace some of them atomically.
 
         The replacement also removes the oldest items for which ``prune_prefix`` returns true.
@@ -91,16 +77,16 @@ class HawserSession(SessionABC):
                 is_replaced = lines == seen
                 return new if is_replaced else None
 
-            await _await_mutation(_call(self._lines.change, replace))
+            await compat.await_mutation(_call(self._lines.change, replace))
             return is_replaced
 
-        return _Snapshot([json.loads(line) for line in seen[first:]], first == 0, replace_suffix)
+        return compat.Snapshot([json.loads(line) for line in seen[first:]], first == 0, replace_suffix)
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
         """Append items to the history atomically."""
         new = [line_of(item) for item in items]
         if new:
-            await _await_mutation(_call(self._lines.change, lambda lines: lines + new))
+            await compat.await_mutation(_call(self._lines.change, lambda lines: lines + new))
 
     async def pop_item(self) -> TResponseInputItem | None:
         """Remove and return the newest item, or return None if the history is empty."""
@@ -110,9 +96,12 @@ class HawserSession(SessionABC):
             popped[:] = lines[-1:]
             return lines[:-1] if lines else None
 
-        await _await_mutation(_call(self._lines.change, pop))
+        await compat.await_mutation(_call(self._lines.change, pop))
         return json.loads(popped[0]) if popped else None
 
     async def clear_session(self) -> None:
         """Delete the history, with all of its versions."""
-        await _await_mutation(_call(self._lines.delete))
+        await compat.await_mutation(_call(self._lines.delete))
+
+
+compat.add_session_hooks(HawserSession, HawserSession._snapshot_for_compaction)

@@ -14,13 +14,12 @@ from typing import Any
 
 from agents import Model, ModelResponse, RunContextWrapper, TResponseInputItem
 from agents.items import TResponseOutputItem, TResponseStreamEvent
-from agents.memory.session import _call_session_method, _get_session_wrapper
-from openai._models import construct_type
 from pydantic import TypeAdapter
 
 from .._adapters.context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
 from ..durable.policy import Policy
+from . import compat
 from .stream import collect, write_text
 
 ANSWER = TypeAdapter(ModelResponse)
@@ -85,7 +84,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
         record = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
         answer = ANSWER.validate_python({**record, "output": []})
-        answer.output = [_restored(TResponseOutputItem, item) for item in record["output"]]
+        answer.output = [compat.restore(TResponseOutputItem, item) for item in record["output"]]
         return answer
 
     async def stream_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:  # noqa: A002
@@ -113,23 +112,17 @@ def recorded_model(steps: Steps, model: Model) -> Model:
                 yield event
             for event in step.result():
                 if not is_live or event["type"] == "response.completed":
-                    yield _restored(TResponseStreamEvent, event)
+                    yield compat.restore(TResponseStreamEvent, event)
         finally:
             step.cancel()
 
-    recorded = copy.copy(model)  # the copy keeps its class, by which the SDK chooses settings
-    vars(recorded).update(get_response=get_response, stream_response=stream_response)
-    return recorded
+    # The copy keeps its class, by which the SDK chooses settings.
+    return compat.with_methods(copy.copy(model), get_response=get_response, stream_response=stream_response)
 
 
 def _plain(part: Any) -> Any:
     """Return an item or an event as the API sends it."""
     return part if isinstance(part, dict) else part.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False)
-
-
-def _restored(kind: Any, plain: Any) -> Any:
-    """Rebuild an item or event as OpenAI's client does, accepting unknown fields and types."""
-    return construct_type(type_=kind, value=plain)
 
 
 def _join(events: list[Any], event: dict[str, Any]) -> None:
@@ -142,25 +135,18 @@ def _join(events: list[Any], event: dict[str, Any]) -> None:
         events.append(event)
 
 
-class RecordedSession:
+class RecordedSession(compat.SessionProxy):
     """A session whose reads and changes are steps. A resumed run sees the original history, and adds nothing twice."""
-
-    _get_items_with_generation = _add_items_with_generation = None  # the SDK would bypass the steps through these methods
 
     def __init__(self, steps: Steps, session: Any) -> None:
         self._steps, self._session = steps, session
-
-    @property  # type: ignore[misc]
-    def __class__(self) -> Any:  # the SDK writes different items to conversations that OpenAI stores
-        return type(self._session)
 
     def __getattr__(self, name: str) -> Any:
         attribute = getattr(self._session, name)
         return self._run_compaction if name == "run_compaction" else attribute
 
     async def _call(self, method: str, *args: Any, wrapper: Any) -> Any:
-        wrapper = _get_session_wrapper(self._session, wrapper)
-        return await _call_session_method(getattr(self._session, method), *args, wrapper=wrapper)
+        return await compat.call_session(self._session, method, *args, wrapper=wrapper)
 
     async def _step(self, method: str, *args: Any, wrapper: Any, once: bool = False) -> Any:
         key = self._steps.next(f"session {method}")

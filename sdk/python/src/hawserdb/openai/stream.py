@@ -8,15 +8,10 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 from typing import Any
 
-from agents import ModelBehaviorError, ModelResponse, ModelSettings, Usage
-from agents.run_internal import run_loop
+from agents import ModelBehaviorError, ModelResponse, ModelSettings
 
 from .._adapters.text_stream import StepText
-
-_sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
-_USED = "response_terminal_failure_error response_error_event_failure_error normalize_response_id"
-_USED += " _response_usage_to_usage _requests_for_response_without_usage _extract_raw_usage_snapshot"
-PARTS = {f"agents.run_internal.run_loop.{name}": "" for name in _USED.split()}
+from . import compat
 
 
 async def write_text(events: AsyncIterator[Any]) -> AsyncIterator[Any]:
@@ -42,16 +37,9 @@ async def collect(events: AsyncIterator[Any], settings: ModelSettings | None) ->
         elif event.type == "response.completed":
             response = event.response
         elif event.type in ("response.incomplete", "response.failed"):
-            error = _sdk.response_terminal_failure_error(event.type, event.response)
+            error = compat.response_error(event)
         elif event.type in ("error", "response.error"):
-            error = _sdk.response_error_event_failure_error(event.type, event)
+            error = compat.event_error(event)
     if error or response is None:
         raise error or ModelBehaviorError("the model's stream ended before its response was complete")
-    usage = _sdk._response_usage_to_usage(response.usage) if response.usage else None
-    return ModelResponse(
-        output=response.output or items,
-        usage=usage or Usage(requests=_sdk._requests_for_response_without_usage(response)),
-        response_id=_sdk.normalize_response_id(response.id),
-        request_id=getattr(response, "_request_id", None),
-        raw_usage=_sdk._extract_raw_usage_snapshot(response) if settings and settings.preserve_raw_usage else None,
-    )
+    return compat.model_response(response, items, settings)

@@ -23,37 +23,14 @@ from agents import (
     ShellTool,
     Tool,
 )
-from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
 from agents.tool_context import ToolContext
 
 from .._base.errors import Invalid
 from .._codec import state as _state
+from . import compat
 from .steps import Steps, awaited
 
 FAILED = "hawser.failed"  # the only key of a result that holds the SDK's error text, to which no output schema applies
-
-Invoke = Callable[[ToolContext[Any], str], Awaitable[Any]]
-
-
-class _Invoker(_FailureHandlingFunctionToolInvoker):
-    """Calls a function in place of the SDK's invoker. An approval policy inspects the arguments through that invoker."""
-
-    def __init__(self, original: _FailureHandlingFunctionToolInvoker, invoke: Invoke) -> None:
-        vars(self).update(vars(original))
-        self._invoke = invoke
-
-    def __agents_bind_function_tool__(self, function_tool: FunctionTool) -> _Invoker:
-        return self
-
-    async def __call__(self, ctx: ToolContext[Any], input: str) -> Any:  # noqa: A002
-        return await self._invoke(ctx, input)
-
-
-def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
-    """Return a copy of a tool that calls a function."""
-    clone, original = copy.copy(tool), tool.on_invoke_tool
-    clone.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
-    return clone
 
 
 def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> FunctionTool:
@@ -61,20 +38,20 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
 
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         async def call(*_: Any) -> Any:
-            result = await _invoke_function_tool_with_metadata(function_tool=tool, context=context, arguments=arguments)
-            if result.is_sdk_generated_error and tool.output_json_schema is not None:
-                return {FAILED: result.output}
-            return result.output if tool.output_json_schema is not None else _kept(result.output)
+            output, is_error = await compat.invoke_tool(tool, context, arguments)
+            if is_error and tool.output_json_schema is not None:
+                return {FAILED: output}
+            return output if tool.output_json_schema is not None else _kept(output)
 
         key = f"{steps.outer}{tool.name} {context.tool_call_id}"
         retries = None if tool.timeout_seconds is None else 0
         output = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
         if isinstance(output, dict) and FAILED in output:
-            setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
+            compat.mark_failed(context)
             return output[FAILED]
         return output
 
-    clone = with_invoker(tool, invoke)
+    clone = compat.with_invoker(tool, invoke)
     clone.timeout_seconds = None
     return clone
 

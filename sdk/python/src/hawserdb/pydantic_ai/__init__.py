@@ -6,7 +6,9 @@
 from .._base.extra import extra
 
 with extra("pydantic-ai"):
-    from .compat import PARTS, RELEASE
+    import pydantic_ai as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
+
+from .compat import PARTS, RELEASE
 
 with RELEASE.checked(PARTS):
     from .conversations import HawserConversationStore

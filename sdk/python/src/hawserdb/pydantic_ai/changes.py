@@ -9,14 +9,14 @@ The changes take effect immediately, as they do without Hawser. A step records t
 from __future__ import annotations
 
 import contextvars
-import functools
 from typing import Any
 
 from pydantic import TypeAdapter
 from pydantic_ai import CapabilityEvent, CustomEvent, ModelMessage, RunContext
-from pydantic_ai._compaction_requests import RequestedCompaction
-from pydantic_ai._enqueue import CapabilityLoadRecord, PendingMessage, UnitSideEffects, run_queue
 from pydantic_ai.capabilities.abstract import leaf_capabilities
+
+from . import compat
+from .compat import CapabilityLoadRecord, PendingMessage, RequestedCompaction, UnitSideEffects, run_queue
 
 MESSAGES = TypeAdapter(list[ModelMessage])
 LOADS = TypeAdapter(list[CapabilityLoadRecord])
@@ -48,7 +48,7 @@ class History:
     def difference(self, messages: list[ModelMessage]) -> list[Any] | None:
         """Return the new history, or None if it is unchanged. An unchanged message is represented by its index."""
         indexes = {id(message): index for index, message in enumerate(self._messages)}
-        appended = set(map(id, self._ctx._appended_messages.messages or ()))
+        appended = set(map(id, compat.appended_messages(self._ctx)))
         entries: list[Any] = []
         for message, dump in zip(messages, MESSAGES.dump_python(messages, mode="json"), strict=True):
             index = indexes.get(id(message))
@@ -68,10 +68,10 @@ class History:
             [message] = MESSAGES.validate_python([item["message"] | ids])
             index: int | None = item["place"]
             if index is not None and index < len(messages):
-                vars(messages[index]).update(vars(message))
+                compat.overwrite(messages[index], message)
                 return messages[index]
             if item["appended"]:
-                ctx._appended_messages.start(ctx.messages).append(message)
+                compat.mark_appended(ctx, message)
             return message
 
         if difference is None:
@@ -88,7 +88,7 @@ class Changes:
         self._ctx, self._queue = ctx, run_queue(ctx)
         self._history = History(ctx, ctx.messages) if with_history else None
         self._waiting = [(pending, pending.priority) for pending in self._queue]
-        self._loads, self._compaction = list(self._queue._capability_loads), _compactions(ctx).requested
+        self._loads, self._compaction = list(compat.capability_loads(self._queue)), compat.compactions(ctx).requested
         self._effects = UnitSideEffects(execution_id="")
         self._has_ended = False
         _open.set((*(outer for outer in _open.get() if not outer._has_ended), self))  # for the rest of the step's task
@@ -103,9 +103,9 @@ class Changes:
             changes["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
         if moved := [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]:
             changes["moved"] = [[item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)] for item in moved]
-        if loads := [item for item in self._queue._capability_loads if item not in self._loads]:
+        if loads := [item for item in compat.capability_loads(self._queue) if item not in self._loads]:
             changes["loads"] = LOADS.dump_python(loads, mode="json")
-        if (wanted := _compactions(self._ctx).requested) is not self._compaction:
+        if (wanted := compat.compactions(self._ctx).requested) is not self._compaction:
             chosen = wanted and wanted.capabilities
             indexes = [index for index, item in enumerate(_capabilities(self._ctx)) if any(item is other for other in chosen or ())]
             changes["compaction"] = wanted and [wanted.reason, wanted.focus, indexes, wanted.fallback]
@@ -129,26 +129,21 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
         elif same:
             queue.dequeue(same[0].enqueue_id)
     for load in LOADS.validate_python(changes.get("loads", [])):
-        if load not in queue._capability_loads:
-            queue._capability_loads.append(load)
+        if load not in compat.capability_loads(queue):
+            compat.capability_loads(queue).append(load)
     if wanted := changes.get("compaction"):
         reason, focus, indexes, fallback = wanted
         chosen = tuple(item for index, item in enumerate(_capabilities(ctx)) if index in indexes)
-        _compactions(ctx).requested = RequestedCompaction(reason, focus, chosen or None, fallback)
+        compat.compactions(ctx).requested = RequestedCompaction(reason, focus, chosen or None, fallback)
     elif "compaction" in changes:
-        _compactions(ctx).requested = None
+        compat.compactions(ctx).requested = None
     if "effects" in changes:  # a TypeAdapter knows only the event classes that exist when it is created
         effects = TypeAdapter(UnitSideEffects).validate_python(changes["effects"])
         for pending in effects.enqueued:
-            order = ctx._tool_call_order()
-            queue.append_in_call_order(pending, order) if order else queue.append(pending)
-            _note(ctx, pending)
+            compat.enqueue(ctx, pending)
+            note(ctx, pending)
         for event in effects.emitted:
-            await ctx._publish_event(event)
-
-
-def _compactions(ctx: RunContext[Any]) -> Any:
-    return ctx._compaction_requests
+            await compat.publish(ctx, event)
 
 
 def _capabilities(ctx: RunContext[Any]) -> list[Any]:
@@ -157,26 +152,10 @@ def _capabilities(ctx: RunContext[Any]) -> list[Any]:
     return [item for root in roots if root for item in leaf_capabilities(root)]
 
 
-def _note(ctx: RunContext[Any], what: object) -> None:
+def note(ctx: RunContext[Any], what: object) -> None:
     """Record a message or event in the enclosing steps. An event that asks listeners for a decision is not replayed."""
     for changes in (item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id):
         if isinstance(what, PendingMessage):
             changes._effects.enqueued.append(what)
         elif isinstance(what, CustomEvent) or (isinstance(what, CapabilityEvent) and what.event_dispatch != "immediate"):
             changes._effects.emitted.append(what)
-
-
-@functools.cache
-def watch_contexts() -> None:
-    """Patch RunContext to report queued messages and events. Pydantic AI's own mechanism forbids the other changes."""
-    queue, publish = RunContext._queue_pending, RunContext._publish_event
-
-    def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any) -> None:
-        queue(ctx, pending, stacklevel=stacklevel + 1, **kwargs)
-        _note(ctx, pending)
-
-    async def published(ctx: RunContext[Any], event: Any, **kwargs: Any) -> None:
-        _note(ctx, event)
-        await publish(ctx, event, **kwargs)
-
-    RunContext._queue_pending, RunContext._publish_event = queued, published  # type: ignore[method-assign,assignment]

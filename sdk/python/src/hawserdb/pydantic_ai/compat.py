@@ -1,12 +1,22 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The parts of Pydantic AI that the adapter patches, and the private parts that it reads. Any release may change them."""
+"""Every use of the private parts of Pydantic AI.
+
+Pydantic AI's interface for durable engines forbids tools and hooks to change their run. The adapter allows those changes,
+so it must read them from the run's private state, and reapply them in a replay.
+"""
 
 from __future__ import annotations
 
-import pydantic_ai  # noqa: F401  # a missing framework needs other advice than an unsupported release
+import contextlib
+import contextvars
+import functools
+import weakref
+from collections.abc import Awaitable, Callable
+from typing import Any, Protocol
 
+from .._adapters.context import TrackedStep
 from .._adapters.release import Release
 
 RELEASE = Release("Pydantic AI", "pydantic-ai-slim", "2.82.0")
@@ -32,3 +42,246 @@ PARTS = {
     **{f"pydantic_ai.{path}": parameters for path, parameters in _PATCHED.items()},
     **{f"pydantic_ai.{path}.{name}": "" for path, names in _READ.items() for name in names.split()},
 }
+_OVERRIDDEN = ("_bind_to_agent", "_bind_models", "_find_model_id")
+
+with RELEASE.checked({"pydantic_ai.durable_exec.DurabilityEngineSpec._records_unit_failures": ""}):
+    from pydantic_ai import ModelMessage, ModelResponse, RunContext, UserError, _usage_attribution, external_events
+    from pydantic_ai._agent_graph import _OutputSubmitted
+    from pydantic_ai._appended_messages import append_to_history
+    from pydantic_ai._compaction_requests import RequestedCompaction as RequestedCompaction
+    from pydantic_ai._enqueue import CapabilityLoadRecord as CapabilityLoadRecord
+    from pydantic_ai._enqueue import PendingMessage as PendingMessage
+    from pydantic_ai._enqueue import UnitSideEffects as UnitSideEffects
+    from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_response
+    from pydantic_ai._enqueue import run_queue as run_queue
+    from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
+    from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, DurabilityEngineSpec
+    from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
+    from pydantic_ai.models import Model
+
+RELEASE.warn(
+    {f"pydantic_ai.durable_exec.BaseDurabilityCapability.{name}": "" for name in _OVERRIDDEN},
+    "HawserDurability may reject models and toolsets",
+)
+
+OutputSubmitted = _OutputSubmitted  # replaces a model request if the run already has its output
+Processor = Callable[[RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]]
+
+# wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
+ENGINE_SPEC = DurabilityEngineSpec(
+    engine_name="Hawser",
+    durable_unit_noun="step",
+    durable_container_noun="workflow",
+    codec=JSON_CODEC,
+    wrapped_toolset_kinds=frozenset(),
+    _records_unit_failures=True,
+)
+
+bare_handler: contextvars.ContextVar[Any] = contextvars.ContextVar("hawserdb handler")  # without the wrap hooks of capabilities
+_recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that wrap_history has made
+
+
+class _Durability(BaseDurabilityCapability[Any]):
+    """Omits the registration of models and toolsets, because a step runs in the process of its workflow."""
+
+    def _bind_to_agent(self, agent: Any) -> None:
+        pass
+
+    def _bind_models(self, agent: Any) -> None:
+        self._models_by_id = {}
+        if agent.model is not None:
+            super()._bind_models(agent)
+        self._models_by_id = weakref.WeakValueDictionary(self._models_by_id)  # type: ignore[assignment]
+
+    def _find_model_id(self, model: Model) -> str | None:
+        try:
+            return super()._find_model_id(model)
+        except UserError:
+            name = f"{model.model_id} {id(model)}"
+            self._models_by_id[name] = model
+            return name
+
+
+def default_waiter() -> Any:
+    """Return the waiter for external events that an agent without a durable engine uses."""
+    return external_events._current_waiter.get() or external_events._IN_PROCESS_WAITER
+
+
+def refresh_client(model: Any) -> None:
+    """Renew a model's HTTP client. Pydantic AI leaves that to an engine, and an earlier run may have used another event loop."""
+    model._refresh_http_client()
+
+
+def run_scope(model: Any) -> contextlib.AbstractAsyncContextManager[object]:
+    """Return the block in which a model keeps the resources of one run."""
+    scope: contextlib.AbstractAsyncContextManager[object] = model._run_scope()
+    return scope
+
+
+# The state of a run
+
+
+def cancellation(ctx: RunContext[Any]) -> Any:
+    """Return the object that cancels the run."""
+    return ctx._cancellation
+
+
+def has_cancelled_itself(ctx: RunContext[Any]) -> bool:
+    """Report whether the program has cancelled the agent. A token or a deadline of this process does not cancel a continued run."""
+    state: Any = ctx._cancellation
+    return state.cancel_requested and not state.timed_out and not any(token.cancelled for token in state._tokens)
+
+
+def compactions(ctx: RunContext[Any]) -> Any:
+    """Return the object whose field ``requested`` holds the pending request for a compaction."""
+    return ctx._compaction_requests
+
+
+def capability_loads(queue: Any) -> list[CapabilityLoadRecord]:
+    """Return the list in which the result of ``run_queue`` keeps the loads of capabilities."""
+    loads: list[CapabilityLoadRecord] = queue._capability_loads
+    return loads
+
+
+def responses(request_context: Any) -> list[ModelResponse]:
+    """Return the responses to a request so far, including those that a hook has rejected."""
+    return list(request_context._usage_responses or ())
+
+
+def appended_messages(ctx: RunContext[Any]) -> list[ModelMessage]:
+    """Return the messages that the run has added to the history."""
+    return ctx._appended_messages.messages or []
+
+
+def mark_appended(ctx: RunContext[Any], message: ModelMessage) -> None:
+    """Count a message among those that the run has added to the history."""
+    ctx._appended_messages.start(ctx.messages).append(message)
+
+
+def overwrite(message: ModelMessage, source: ModelMessage) -> None:
+    """Replace all fields of a message in place, because Pydantic AI tracks messages by identity."""
+    vars(message).update(vars(source))
+
+
+def add_rejected(ctx: RunContext[Any], rejected: ModelResponse) -> None:
+    """Add a response that a hook has rejected to the history and to the usage."""
+    append_to_history(ctx, rejected)
+    _usage_attribution.record_request(ctx.usage)
+    _usage_attribution.record_usage(ctx.usage, rejected.usage)
+
+
+def count_tool_call(ctx: RunContext[Any]) -> None:
+    """Add a tool call to the usage."""
+    _usage_attribution.record_tool_call(ctx.usage)
+
+
+def enqueue(ctx: RunContext[Any], pending: PendingMessage) -> None:
+    """Queue a recorded message with its id. The messages of parallel tools keep the order of the calls."""
+    queue = run_queue(ctx)
+    order = ctx._tool_call_order()
+    queue.append_in_call_order(pending, order) if order else queue.append(pending)
+
+
+async def publish(ctx: RunContext[Any], event: Any) -> None:
+    """Publish a recorded event unchanged."""
+    await ctx._publish_event(event)
+
+
+# Patches
+
+
+@functools.cache
+def watch_contexts(note: Callable[[RunContext[Any], object], None]) -> None:
+    """Patch RunContext to report queued messages and events. Pydantic AI's own mechanism forbids the other changes."""
+    queue, publish = RunContext._queue_pending, RunContext._publish_event
+
+    def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any) -> None:
+        queue(ctx, pending, stacklevel=stacklevel + 1, **kwargs)
+        note(ctx, pending)
+
+    async def published(ctx: RunContext[Any], event: Any, **kwargs: Any) -> None:
+        note(ctx, event)
+        await publish(ctx, event, **kwargs)
+
+    RunContext._queue_pending, RunContext._publish_event = queued, published  # type: ignore[method-assign,assignment]
+
+
+class Phases(Protocol):
+    """A model request that records or replays the hooks of its two phases."""
+
+    tracked: TrackedStep
+
+    async def begin(self, phase: int, ctx: RunContext[Any]) -> bool:
+        """Begin a phase, and report whether its hooks have to run."""
+
+    def end_phase(self) -> None:
+        """Record the changes of the current phase."""
+
+
+@functools.cache
+def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> None:
+    """Surround the hooks of each agent's root capability. Calls outside of an agent with HawserDurability pass through."""
+    kind: Any = CombinedCapability
+    wrap, before, prepare = kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request
+
+    async def wrapped(self: Any, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> Any:
+        token = bare_handler.set(handler if self is ctx.root_capability else bare_handler.get(None))
+        try:
+            return await wrap(self, ctx, request_context=request_context, handler=handler)
+        finally:
+            bare_handler.reset(token)
+
+    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
+        if self is not ctx.root_capability or not (request := request_of(ctx)):
+            return await before(self, ctx, request_context, **kwargs)
+        if not resumes_suspended_response(request_context):  # Pydantic AI's own hook does this first
+            request_context = deliver_asap_messages(ctx, request_context)
+        if await request.begin(0, ctx):
+            request_context = await before(self, ctx, request_context, **kwargs)
+            request.end_phase()
+        else:
+            request_context.messages = list(ctx.messages)
+        return request_context
+
+    async def second(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
+        if self is ctx.root_capability and (request := request_of(ctx)):
+            request.tracked.resume()
+            await request.begin(1, ctx)
+            prepared = await prepare(self, ctx, request_context)
+            if request_context.streaming:  # the code that reads the stream runs during the step, and again on replay
+                request.tracked.suspend()
+            return prepared
+        return await prepare(self, ctx, request_context)
+
+    def resuming(hook: Any) -> Any:
+        async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **kwargs: Any) -> Any:
+            if request := request_of(ctx):
+                request.tracked.resume()
+            return await hook(self, ctx, *args, **kwargs)
+
+        return resumed
+
+    kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = wrapped, first, second
+    kind.after_model_request, kind.on_model_request_error = (
+        resuming(kind.after_model_request),
+        resuming(kind.on_model_request_error),
+    )
+
+
+def wrap_history(
+    kind: type[AbstractCapability[Any]],
+    around: Callable[[Processor, RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]],
+) -> None:
+    """Pass each call of a class's ``process_history`` to a function, because no hook surrounds that method."""
+    process = kind.process_history
+    if process is AbstractCapability.process_history or process in _recording or get_durable_operation_marker(process):
+        return
+
+    @functools.wraps(process)
+    async def recorded(self: Any, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
+        if type(self).process_history is not recorded:  # the method of a subclass is the step
+            return await process(self, ctx, messages)
+        return await around(functools.partial(process, self), ctx, messages)
+
+    _recording.add(recorded)
+    kind.process_history = recorded  # type: ignore[method-assign]

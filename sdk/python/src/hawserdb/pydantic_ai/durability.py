@@ -30,27 +30,21 @@ from pydantic_ai import (
     ToolDefinition,
     ToolFailed,
     ToolReturn,
-    UserError,
-    _usage_attribution,
-    external_events,
 )
 from pydantic_ai.capabilities import WrapperCapability
 from pydantic_ai.capabilities.abstract import leaf_capabilities
 from pydantic_ai.durable_exec import (
-    JSON_CODEC,
-    BaseDurabilityCapability,
-    DurabilityEngineSpec,
     DurableOperationId,
     JournalCallableOperationBackend,
     RoleBasedOperationConfig,
 )
 from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
-from pydantic_ai.models import Model
 
 from ..durable import AsyncRun
 from ..durable.run import current
-from .changes import Changes, replay, watch_contexts
-from .request import Request, record_history, surround_hooks
+from . import compat
+from .changes import Changes, note, replay
+from .request import Request, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
 
 RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a type parameter, the adapter supports images and files
@@ -61,7 +55,7 @@ _begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.We
 _patching = threading.Lock()  # a worker starts runs on several threads, and a method that is wrapped twice records twice
 
 
-class HawserDurability(BaseDurabilityCapability[Any]):
+class HawserDurability(compat._Durability):
     """Records each model response, tool result, processed history and durable operation as a step of a durable run.
 
     Pass it to ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it finds the
@@ -71,15 +65,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
     the model writes it.
     """
 
-    # wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
-    engine_spec = DurabilityEngineSpec(
-        engine_name="Hawser",
-        durable_unit_noun="step",
-        durable_container_noun="workflow",
-        codec=JSON_CODEC,
-        wrapped_toolset_kinds=frozenset(),
-        _records_unit_failures=True,
-    )
+    engine_spec = compat.ENGINE_SPEC
 
     def __init__(self, run: AsyncRun | None = None, *, key: str = "", stream: bool = False) -> None:
         if not isinstance(run, AsyncRun | None):
@@ -88,8 +74,8 @@ class HawserDurability(BaseDurabilityCapability[Any]):
         self._run, self._key, self._stream = run, key, stream
         self._counts: collections.Counter[Any] = collections.Counter()  # shared by all agents that get this capability with a run
         with _patching:
-            watch_contexts()
-            surround_hooks()
+            compat.watch_contexts(note)
+            compat.surround_hooks(request_of)
 
     @property
     def in_durable_context(self) -> bool:
@@ -106,7 +92,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
 
     def external_event_waiter(self) -> Any:
         """Wait for external events as an agent does without Hawser. The wait is not recorded."""
-        return external_events._current_waiter.get() or external_events._IN_PROCESS_WAITER
+        return compat.default_waiter()
 
     def _begin(self, agent: Any) -> Steps:
         name = self._key or (agent and agent.name) or "agent"
@@ -132,12 +118,12 @@ class HawserDurability(BaseDurabilityCapability[Any]):
         for capability in leaf_capabilities(ctx.root_capability) if ctx.root_capability else ():
             while isinstance(capability, WrapperCapability):
                 capability = capability.wrapped
-            record_history(type(capability))
-        model: Any = ctx.model
-        model._refresh_http_client()  # Pydantic AI leaves that to an engine, and an earlier run may have used another event loop
+            compat.wrap_history(type(capability), record_history)
+        model = ctx.model
+        compat.refresh_client(model)
         token = _steps.set(dataclasses.replace(self._begin(ctx.agent), deps=ctx.deps))
         try:
-            async with model._run_scope():
+            async with compat.run_scope(model):
                 return await super().wrap_run(ctx, handler=handler)
         finally:
             _steps.reset(token)
@@ -208,7 +194,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             if kind in outcome:
                 raise error(outcome[kind])
         if is_replayed:
-            _usage_attribution.record_tool_call(ctx.usage)  # as the handler did, for the usage and its limits
+            compat.count_tool_call(ctx)  # as the handler did, for the usage and its limits
         return RETURNED.validate_python(outcome)
 
     async def handle_deferred_tool_calls(
@@ -222,25 +208,6 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             question = f"The agent wants to call {call.tool_name} with {call.args_as_json_str()} ({call.tool_call_id}). Allow it?"
             results.approvals[call.tool_call_id] = self._current().run.sync._allows(question)
         return results
-
-    # A step runs in the process of its workflow, so models and toolsets need no registration.
-
-    def _bind_to_agent(self, agent: Any) -> None:
-        pass
-
-    def _bind_models(self, agent: Any) -> None:
-        self._models_by_id = {}
-        if agent.model is not None:
-            super()._bind_models(agent)
-        self._models_by_id = weakref.WeakValueDictionary(self._models_by_id)  # type: ignore[assignment]
-
-    def _find_model_id(self, model: Model) -> str | None:
-        try:
-            return super()._find_model_id(model)
-        except UserError:
-            name = f"{model.model_id} {id(model)}"
-            self._models_by_id[name] = model
-            return name
 
 
 class _Backend(JournalCallableOperationBackend[None]):

@@ -11,28 +11,21 @@ recorded changes of each phase instead of running the hooks.
 from __future__ import annotations
 
 import contextvars
-import functools
-import weakref
 from typing import Any
 
 from pydantic import TypeAdapter
-from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelRequest, TextPart, _usage_attribution
-from pydantic_ai._appended_messages import append_to_history
-from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_response
-from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
-from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
+from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelRequest, TextPart
 
 from .._adapters.context import ignores_instructions
 from .._adapters.text_stream import StepText
 from ..durable.policy import Policy
+from . import compat
 from .changes import Changes, History, replay, stable_parts, without_instructions
 from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
 
-_bare: contextvars.ContextVar[Any] = contextvars.ContextVar("hawserdb handler")  # without the wrap hooks of capabilities
 _request: contextvars.ContextVar[Request | None] = contextvars.ContextVar("hawserdb request", default=None)
-_recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that record_history has made
 
 
 class Request:
@@ -67,9 +60,9 @@ class Request:
             outcome = await outcome_of(ask(), raised)
             if text:  # a hook may have changed or rejected the response
                 text.replace("".join(part.content for answer in answers for part in answer.parts if isinstance(part, TextPart)))
-            self._end_phase()
-            if raised and self._context._usage_responses:
-                outcome["rejected"] = ANSWER.dump_python(self._context._usage_responses[-1], mode="json")
+            self.end_phase()
+            if raised and (responses := compat.responses(self._context)):
+                outcome["rejected"] = ANSWER.dump_python(responses[-1], mode="json")
             return {**outcome, "phases": self._phases}
 
         token = _request.set(self)
@@ -86,7 +79,7 @@ class Request:
         self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])  # 0.1.0 recorded only the response
         if self._phases:
             try:
-                await _bare.get()(self._context)
+                await compat.bare_handler.get()(self._context)
             except SkipModelRequest as skip:
                 return skip.response
         return self._recorded_answer(outcome)
@@ -94,9 +87,7 @@ class Request:
     def _recorded_answer(self, outcome: dict[str, Any]) -> ModelResponse:
         if "rejected" in outcome:  # a hook has requested another response
             rejected = ANSWER.validate_python(outcome["rejected"] | {"run_id": self.ctx.run_id})
-            append_to_history(self.ctx, rejected)
-            _usage_attribution.record_request(self.ctx.usage)
-            _usage_attribution.record_usage(self.ctx.usage, rejected.usage)
+            compat.add_rejected(self.ctx, rejected)
         raise_recorded(outcome, [])
         return ANSWER.validate_python(outcome)
 
@@ -110,91 +101,32 @@ class Request:
             self._begun, self._changes = phase + 1, Changes(ctx, with_history=True)
         return self._recorded is None
 
-    def _end_phase(self) -> None:
+    def end_phase(self) -> None:
+        """Record the changes of the current phase."""
         if self._changes:
             self._phases.append(self._changes.end())
         self._changes = None
 
 
-def _request_of(ctx: RunContext[Any]) -> Request | None:
+def request_of(ctx: RunContext[Any]) -> Request | None:
     """Return the request that a hook belongs to. An agent that a hook runs has its own."""
     request = _request.get()
     return request if request and request.ctx.run_id == ctx.run_id else None
 
 
-@functools.cache
-def surround_hooks() -> None:
-    """Surround the hooks of each agent's root capability. Calls outside of an agent with HawserDurability pass through."""
-    kind: Any = CombinedCapability
-    wrap, before, prepare = kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request
+async def record_history(process: compat.Processor, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
+    """Call a capability's ``process_history`` as a step, so that an interrupted request keeps its summary."""
+    if not (request := request_of(ctx)):
+        return await process(ctx, messages)
+    processed: list[ModelMessage] = []
 
-    async def wrapped(self: Any, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> Any:
-        token = _bare.set(handler if self is ctx.root_capability else _bare.get(None))
-        try:
-            return await wrap(self, ctx, request_context=request_context, handler=handler)
-        finally:
-            _bare.reset(token)
+    async def call() -> dict[str, Any]:
+        history, changes = History(ctx, messages), Changes(ctx, with_history=False)
+        processed[:] = await process(ctx, list(messages))
+        return {"messages": history.difference(processed), **changes.end()}
 
-    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
-        if self is not ctx.root_capability or not (request := _request_of(ctx)):
-            return await before(self, ctx, request_context, **kwargs)
-        if not resumes_suspended_response(request_context):  # Pydantic AI's own hook does this first
-            request_context = deliver_asap_messages(ctx, request_context)
-        if await request.begin(0, ctx):
-            request_context = await before(self, ctx, request_context, **kwargs)
-            request._end_phase()
-        else:
-            request_context.messages = list(ctx.messages)
-        return request_context
-
-    async def second(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
-        if self is ctx.root_capability and (request := _request_of(ctx)):
-            request.tracked.resume()
-            await request.begin(1, ctx)
-            prepared = await prepare(self, ctx, request_context)
-            if request_context.streaming:  # the code that reads the stream runs during the step, and again on replay
-                request.tracked.suspend()
-            return prepared
-        return await prepare(self, ctx, request_context)
-
-    def resuming(hook: Any) -> Any:
-        async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **kwargs: Any) -> Any:
-            if request := _request_of(ctx):
-                request.tracked.resume()
-            return await hook(self, ctx, *args, **kwargs)
-
-        return resumed
-
-    kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = wrapped, first, second
-    kind.after_model_request, kind.on_model_request_error = (
-        resuming(kind.after_model_request),
-        resuming(kind.on_model_request_error),
-    )
-
-
-def record_history(kind: type[AbstractCapability[Any]]) -> None:
-    """Record a class's ``process_history`` as a step, so that an interrupted request keeps its summary."""
-    process = kind.process_history
-    if process is AbstractCapability.process_history or process in _recording or get_durable_operation_marker(process):
-        return
-
-    @functools.wraps(process)
-    async def recorded(self: Any, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
-        request = _request_of(ctx)
-        if not request or type(self).process_history is not recorded:  # the method of a subclass is the step
-            return await process(self, ctx, messages)
-        processed: list[ModelMessage] = []
-
-        async def call() -> dict[str, Any]:
-            history, changes = History(ctx, messages), Changes(ctx, with_history=False)
-            processed[:] = await process(self, ctx, list(messages))
-            return {"messages": history.difference(processed), **changes.end()}
-
-        steps, tracked = request.steps, request.steps.tracked("a history processor", ctx)
-        outcome, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
-        if is_replayed:
-            await replay(ctx, outcome)
-        return History.restore(ctx, messages, outcome["messages"]) if is_replayed else processed
-
-    _recording.add(recorded)
-    kind.process_history = recorded  # type: ignore[method-assign]
+    steps, tracked = request.steps, request.steps.tracked("a history processor", ctx)
+    outcome, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
+    if is_replayed:
+        await replay(ctx, outcome)
+    return History.restore(ctx, messages, outcome["messages"]) if is_replayed else processed

@@ -13,13 +13,13 @@ from typing import Any
 
 import anyio
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
-from pydantic_ai._agent_graph import _OutputSubmitted
 
 from .._adapters.context import TrackedStep
 from .._adapters.text_stream import StepText
 from ..durable import AsyncRun
 from ..durable.failure import pack_error, unpack_error
 from ..durable.policy import Policy
+from . import compat
 
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
 CONTROL_FLOW_ERRORS = (
@@ -93,12 +93,12 @@ class Steps:
             try:
                 result = await call()
             except (Exception, asyncio.CancelledError) as error:
-                if _has_cancelled_itself(ctx):
+                if compat.has_cancelled_itself(ctx):
                     return {"cancelled": True}
-                if isinstance(error, (asyncio.CancelledError, _OutputSubmitted)):
+                if isinstance(error, (asyncio.CancelledError, compat.OutputSubmitted)):
                     raise _Unfinished from error
                 raise
-            return {"cancelled": True} if _has_cancelled_itself(ctx) else result
+            return {"cancelled": True} if compat.has_cancelled_itself(ctx) else result
 
         step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
         step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the caller may no longer await the step
@@ -107,22 +107,12 @@ class Steps:
         except _Unfinished as unfinished:
             raise unfinished.__cause__ or unfinished from None
         except asyncio.CancelledError:
-            is_given_up = not ctx.tool_call_id or _cancellation(ctx).cancel_requested
+            is_given_up = not ctx.tool_call_id or compat.cancellation(ctx).cancel_requested
             (working[-1] if working and is_given_up else step).cancel()
             with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow continues
                 await asyncio.wait([step])
             raise
         if outcome.get("cancelled"):
-            _cancellation(ctx).cancel()
+            compat.cancellation(ctx).cancel()
             await anyio.sleep_forever()
         return outcome, not working
-
-
-def _cancellation(ctx: RunContext[Any]) -> Any:
-    return ctx._cancellation
-
-
-def _has_cancelled_itself(ctx: RunContext[Any]) -> bool:
-    """Report whether the program has cancelled the agent. A token or a deadline of this process does not cancel a continued run."""
-    state = _cancellation(ctx)
-    return state.cancel_requested and not state.timed_out and not any(token.cancelled for token in state._tokens)

@@ -1,0 +1,50 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Every use of the private parts of LangChain, and of LangGraph, which runs LangChain's agents."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from langchain_core.language_models import BaseChatModel
+from langchain_core.messages import BaseMessage
+from langchain_core.outputs import LLMResult
+from langchain_core.runnables import RunnableConfig
+
+from .._adapters.release import Release
+
+RELEASE = Release("LangChain", "langchain", "1.7.0")
+PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
+LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5")
+
+with LANGGRAPH.checked({}):
+    from langgraph._internal._constants import CONFIG_KEY_READ
+
+Batches = list[list[BaseMessage]]
+
+
+def read_state(config: RunnableConfig, field: str) -> Any:
+    """Return a field of the state of the calling graph, or raise KeyError. A model's call receives only the config."""
+    return config["configurable"][CONFIG_KEY_READ]([field])[field]
+
+
+def wrap_chat_models(
+    around: Callable[[Callable[[], LLMResult], Batches], LLMResult],
+    around_async: Callable[[Callable[[], Awaitable[LLMResult]], Batches], Awaitable[LLMResult]],
+) -> None:
+    """Pass each call of a chat model to a function, because no hook of LangChain surrounds other middleware's hooks."""
+    RELEASE.check(PARTS)
+    generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
+
+    @functools.wraps(generate)
+    def wrapped(self: BaseChatModel, messages: Batches, *args: Any, **kwargs: Any) -> LLMResult:
+        return around(functools.partial(generate, self, messages, *args, **kwargs), messages)
+
+    @functools.wraps(agenerate)
+    async def awrapped(self: BaseChatModel, messages: Batches, *args: Any, **kwargs: Any) -> LLMResult:
+        return await around_async(functools.partial(agenerate, self, messages, *args, **kwargs), messages)
+
+    BaseChatModel.generate, BaseChatModel.agenerate = wrapped, awrapped  # type: ignore[method-assign]

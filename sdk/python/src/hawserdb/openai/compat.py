@@ -1,0 +1,228 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Every use of the private parts of the OpenAI Agents SDK, and of the client ``openai`` that the SDK installs.
+
+The SDK's hooks can observe a call, but cannot replace it with a recorded result. The adapter therefore substitutes models,
+tools and sessions, and uses the SDK's own functions so that each substitute behaves like its original.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import copy
+import dataclasses
+import functools
+import threading
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, TypeVar, cast
+
+from agents import Agent, FunctionTool, ModelResponse, ModelSettings, TResponseInputItem, Usage
+from agents.memory import SessionABC
+from agents.tool_context import ToolContext
+
+from .._adapters.release import Release
+
+RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0")
+_USED = "response_terminal_failure_error response_error_event_failure_error normalize_response_id"
+_USED += " _response_usage_to_usage _requests_for_response_without_usage _extract_raw_usage_snapshot"
+PARTS = {
+    "agents.run.AgentRunner.run": "self starting_agent input",
+    "agents.run.AgentRunner.run_streamed": "self starting_agent input",
+    "agents.FunctionTool._agent_instance": "",
+    **{f"agents.run_internal.run_loop.{name}": "" for name in _USED.split()},
+}
+
+with RELEASE.checked({}):
+    from agents.memory.session import _await_mutation, _call_session_method, _get_session_wrapper
+    from agents.run import get_default_agent_runner, set_default_agent_runner
+    from agents.run_internal import run_loop
+    from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
+    from openai._models import construct_type
+
+_sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
+await_mutation = _await_mutation  # finishes a session's change although its caller is cancelled, as the SDK's sessions do
+
+T = TypeVar("T")
+Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options to run
+
+_agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar("hawserdb tool", default=None)
+
+
+@functools.cache
+def check_release() -> None:
+    """Raise ImportError if the SDK lacks a part that durable runs need. Sessions work without these parts."""
+    RELEASE.check(PARTS)
+
+
+def with_methods(clone: T, **methods: object) -> T:
+    """Replace methods of the adapter's own copy of a model or an agent, and return that copy."""
+    vars(clone).update(methods)
+    return clone
+
+
+# Responses
+
+
+def restore(kind: Any, plain: Any) -> Any:
+    """Rebuild an item or event as OpenAI's client does, accepting unknown fields and types."""
+    return construct_type(type_=kind, value=plain)
+
+
+def response_error(event: Any) -> Exception:
+    """Return the SDK's error for the event of a failed or incomplete response."""
+    return cast("Exception", _sdk.response_terminal_failure_error(event.type, event.response))
+
+
+def event_error(event: Any) -> Exception:
+    """Return the SDK's error for an error event."""
+    return cast("Exception", _sdk.response_error_event_failure_error(event.type, event))
+
+
+def model_response(response: Any, items: list[Any], settings: ModelSettings | None) -> ModelResponse:
+    """Convert the response that has completed a stream. ``items`` are the stream's output items."""
+    usage = _sdk._response_usage_to_usage(response.usage) if response.usage else None
+    return ModelResponse(
+        output=response.output or items,
+        usage=usage or Usage(requests=_sdk._requests_for_response_without_usage(response)),
+        response_id=_sdk.normalize_response_id(response.id),
+        request_id=getattr(response, "_request_id", None),
+        raw_usage=_sdk._extract_raw_usage_snapshot(response) if settings and settings.preserve_raw_usage else None,
+    )
+
+
+# Sessions
+
+
+@dataclasses.dataclass(frozen=True)
+class Snapshot:
+    """The newest items of a session, in the form that the SDK's compaction expects from its own sessions."""
+
+    items: list[TResponseInputItem]
+    complete: bool
+    replace_suffix: Callable[[int, list[TResponseInputItem]], Awaitable[bool]]
+
+
+def add_session_hooks(kind: Any, snapshot: Callable[..., Awaitable[Snapshot | None]]) -> None:
+    """Give a session class the two hooks that compaction needs if the session has a limit."""
+    kind._get_compaction_snapshot = snapshot
+    kind._windowed_get_items = kind.get_items  # the SDK offers its window only to this method, and not to a subclass's override
+
+
+def report_limit(session: SessionABC, limit: int | None) -> None:
+    """Report the limit of a read, so that the SDK drops tool results whose calls were cut off. Older releases lack this hook."""
+    if hasattr(session, "_take_history_window") and (window := session._take_history_window()):
+        window.limit = limit
+
+
+class SessionProxy:
+    """The base of an object that the SDK must treat as the session that the object wraps."""
+
+    _get_items_with_generation = _add_items_with_generation = None  # the SDK would bypass the steps through these methods
+
+    _session: Any
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> Any:  # the SDK writes different items to conversations that OpenAI stores
+        return type(self._session)
+
+
+async def call_session(session: Any, method: str, *args: Any, wrapper: Any) -> Any:
+    """Call a session's method as the SDK does, which passes ``wrapper`` only to a session that accepts it."""
+    return await _call_session_method(getattr(session, method), *args, wrapper=_get_session_wrapper(session, wrapper))
+
+
+# Tools
+
+Invoke = Callable[[ToolContext[Any], str], Awaitable[Any]]
+
+
+class _Invoker(_FailureHandlingFunctionToolInvoker):
+    """Calls a function in place of the SDK's invoker. An approval policy inspects the arguments through that invoker."""
+
+    def __init__(self, original: _FailureHandlingFunctionToolInvoker, invoke: Invoke) -> None:
+        vars(self).update(vars(original))
+        self._invoke = invoke
+
+    def __agents_bind_function_tool__(self, function_tool: FunctionTool) -> _Invoker:
+        return self
+
+    async def __call__(self, ctx: ToolContext[Any], input: str) -> Any:  # noqa: A002
+        return await self._invoke(ctx, input)
+
+
+def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
+    """Return a copy of a tool that calls a function."""
+    clone, original = copy.copy(tool), tool.on_invoke_tool
+    clone.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
+    return clone
+
+
+async def invoke_tool(tool: FunctionTool, context: ToolContext[Any], arguments: str) -> tuple[Any, bool]:
+    """Call a tool with its timeout. Return the output, and whether that output is the SDK's text for an error."""
+    result = await _invoke_function_tool_with_metadata(function_tool=tool, context=context, arguments=arguments)
+    return result.output, result.is_sdk_generated_error
+
+
+def mark_failed(context: ToolContext[Any]) -> None:
+    """Mark the output of a call as the SDK's text for an error, to which no output schema applies."""
+    setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
+
+
+def agent_of(tool: FunctionTool) -> Agent[Any] | None:
+    """Return the agent of a tool from ``as_tool()``, or None for any other tool."""
+    return cast("Agent[Any] | None", tool._agent_instance)
+
+
+@contextlib.contextmanager
+def intercepting(agent: Agent[Any], prepare: Prepare) -> Iterator[None]:
+    """Let ``prepare`` replace the agent and the options of the run that an agent's tool starts in the block."""
+    token = _agent_tool.set((agent, prepare))
+    try:
+        with _wrapped_runner():
+            yield
+    finally:
+        _agent_tool.reset(token)
+
+
+class _Runner:
+    """Wraps the SDK's default runner, the only way to reach the agent inside ``as_tool()``. Other runs pass through."""
+
+    def __init__(self, runner: Any) -> None:
+        self._runner = runner
+        self.users = 0
+        """The number of agent tools that are running and need this wrapper."""
+
+    def __getattr__(self, name: str) -> Any:
+        attribute = getattr(self._runner, name)
+
+        def run(starting_agent: Agent[Any], input: Any, **options: Any) -> Any:  # noqa: A002
+            if (tool := _agent_tool.get()) and tool[0] is starting_agent:
+                _agent_tool.set(None)  # do not intercept runs that the agent's own tools start
+                starting_agent, options = tool[1](options)
+            return attribute(starting_agent, input, **options)
+
+        return run if name in ("run", "run_streamed") else attribute
+
+
+_wrapping = threading.Lock()
+
+
+@contextlib.contextmanager
+def _wrapped_runner() -> Iterator[None]:
+    """Make a _Runner the SDK's default runner, and restore the previous runner when the last agent tool has ended."""
+    with _wrapping:
+        runner: Any = get_default_agent_runner()
+        if not isinstance(runner, _Runner):
+            runner = _Runner(runner)
+            set_default_agent_runner(runner)
+        runner.users += 1
+    try:
+        yield
+    finally:
+        with _wrapping:
+            runner.users -= 1
+            previous = runner._runner
+            if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
+                set_default_agent_runner(previous)
