@@ -13,8 +13,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
 from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
-from .._client.client import Hawser
-from .._store.agent import Agent, Unchanged, time_for
+from .._store.agent import Agent, Client, Unchanged, time_for
 from .._tasks.waits import Wait
 from ._interrupts import ASKS, without_question
 from ._shown import Shown
@@ -444,7 +443,7 @@ class RecordVersion(NamedTuple):
     labels: Mapping[str, str]
 
 
-def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
+def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
     """Yield the records of an agent, or only the record ``id``, in descending order of ids.
 
     The versions are read lazily. They are ordered by id except for late writes, so the function reads LOOKAHEAD
@@ -462,7 +461,7 @@ def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[R
     yield from reversed(ahead)
 
 
-def _current_versions(hawser: Hawser, name: str) -> Iterator[dict[str, Any]]:
+def _current_versions(hawser: Client, name: str) -> Iterator[dict[str, Any]]:
     """Yield the versions of records, newest first, without those that a rollback or a restore has undone."""
     max_version, max_id = None, None
     with contextlib.suppress(NotFound):
@@ -481,7 +480,7 @@ def _current_versions(hawser: Hawser, name: str) -> Iterator[dict[str, Any]]:
             yield version
 
 
-def _versions(hawser: Hawser, name: str, **query: Any) -> Iterator[dict[str, Any]]:
+def _versions(hawser: Client, name: str, **query: Any) -> Iterator[dict[str, Any]]:
     """Yield the versions of records, newest first."""
     with contextlib.suppress(NotFound):
         for version in hawser._pages("versions/" + name, "versions", query, None):
