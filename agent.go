@@ -216,6 +216,12 @@ type Version struct {
 	// MovedMessages is set if the save consumed or sent messages. Archives preserve neither this
 	// field nor Txn.
 	MovedMessages bool
+	// Tags holds the agent's tags as of this version, sorted. Unlike labels, tags pass to the next
+	// version unless its save replaces them.
+	Tags []string
+	// Order sorts the results of a query by tag, highest first. If it is 0, the agent's creation time
+	// in Unix microseconds applies.
+	Order uint64
 }
 
 // VersionRef identifies a version of an agent.

@@ -161,13 +161,19 @@ func (c *Client) DeletedAgents(ctx context.Context, prefix string, opts ...ListO
 	}
 	o := listOptions(opts)
 	return list(o, func(limit uint32, token string) ([]hawser.DeletedAgent, string, error) {
+		if o.isByTag {
+			resp, err := c.findAgents(ctx, &hawserv1.FindAgentsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, Deleted: true}, o)
+			return convert(resp.GetDeleted(), deletedFromProto), resp.GetNextPageToken(), err
+		}
 		req := &hawserv1.DeletedAgentsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, Read: o.proto()}
 		resp, err := hawserv1.NewStateClient(c.read("deleted agents", prefix, o)).DeletedAgents(ctx, req)
-		return convert(resp.GetAgents(), func(m *hawserv1.DeletedAgent) hawser.DeletedAgent {
-			return hawser.DeletedAgent{
-				ID: hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()}, Versions: m.GetVersions(),
-				StoredSize: int64(m.GetStoredSize()), DeletedAt: m.GetDeletedAt().AsTime(), Recreated: m.GetRecreated(),
-			}
-		}), resp.GetNextPageToken(), err
+		return convert(resp.GetAgents(), deletedFromProto), resp.GetNextPageToken(), err
 	})
+}
+
+func deletedFromProto(m *hawserv1.DeletedAgent) hawser.DeletedAgent {
+	return hawser.DeletedAgent{
+		ID: hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()}, Versions: m.GetVersions(),
+		StoredSize: int64(m.GetStoredSize()), DeletedAt: m.GetDeletedAt().AsTime(), Recreated: m.GetRecreated(),
+	}
 }

@@ -72,7 +72,7 @@ func (c *Client) Heads(ctx context.Context, agents []hawser.AgentID, opts ...Rea
 
 // Agents lists the agents in the client's namespace whose names start with the segments of prefix,
 // sorted by name. The prefix "crew" matches crew and crew/a, but not crewman. The empty prefix
-// matches all agents. It pages like [Agent.Versions].
+// matches all agents. It pages like [Agent.Versions]. [HasTags] selects and sorts the agents by tag.
 func (c *Client) Agents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.Agent, error] {
 	prefix, err := hawser.NewPrefix(prefix)
 	if err != nil {
@@ -122,6 +122,10 @@ func (c *Client) AllAgents(ctx context.Context, prefix string, opts ...ListOptio
 
 func (c *Client) agentsOf(ctx context.Context, namespace, prefix string, o readOptions) iter.Seq2[hawser.Agent, error] {
 	return list(o, func(limit uint32, token string) ([]hawser.Agent, string, error) {
+		if o.isByTag {
+			resp, err := c.findAgents(ctx, &hawserv1.FindAgentsRequest{Namespace: namespace, Prefix: prefix, Limit: limit, PageToken: token}, o)
+			return convert(resp.GetAgents(), wire.AgentInfoFromProto), resp.GetNextPageToken(), err
+		}
 		req := &hawserv1.AgentsRequest{Namespace: namespace, Prefix: prefix, Limit: limit, PageToken: token, Read: o.proto()}
 		resp, err := hawserv1.NewStateClient(c.read("agents", prefix, o)).Agents(ctx, req)
 		return convert(resp.GetAgents(), wire.AgentInfoFromProto), resp.GetNextPageToken(), err

@@ -83,6 +83,7 @@ type writeOptions struct {
 type saveOptions struct {
 	writeOptions
 	labels      map[string]string
+	tags        *hawserv1.Tags // nil keeps the agent's tags
 	contentType string
 	schema      string
 	derivedFrom []hawser.VersionRef
@@ -117,6 +118,8 @@ type readOptions struct {
 	isForCache  bool // the caller only wants the state cached, and discards the result
 	sharesBase  bool // the result may share memory with the base version's state, because the caller does not modify the result
 	labels      map[string]string
+	tags        []string
+	isByTag     bool         // set by HasTags, even without a tag
 	before      uint64       // 0 means no upper bound
 	base        *cachedState // a version that the caller already has, used as the base of deltas
 	isDelta     bool         // return a delta against base instead of the state

@@ -84,6 +84,9 @@ func (o *saveOptions) check(a *Agent, size int) error {
 			return hawser.Errorf(hawser.CodeInvalid, "save", agent.String(), "derived from %q, which is not a valid version", ref)
 		}
 	}
+	if _, err := wire.SaveTags(agent, o.tags); err != nil {
+		return err
+	}
 	return cmp.Or(
 		wire.CheckStateSize(agent, uint64(size)), //nolint:gosec // a length is never negative
 		wire.CheckSave(agent, &hawserv1.SaveRequest{
@@ -120,7 +123,8 @@ func (a *Agent) saveRequest(o *saveOptions) *hawserv1.SaveRequest {
 	return &hawserv1.SaveRequest{
 		Agent:       wire.AgentToProto(a.id),
 		Instance:    a.client.cfg.Instance,
-		Labels:      o.labels,
+		Labels:      wire.GuardLabels(o.labels, o.tags),
+		Tags:        o.tags,
 		ContentType: o.contentType,
 		Schema:      o.schema,
 		DerivedFrom: convert(o.derivedFrom, wire.RefToProto),

@@ -89,7 +89,7 @@ func TestBackup_Purge(t *testing.T) {
 		purged, fork := c.Client().Agent("purged"), c.Client().Agent("fork")
 		state := strings.Repeat("what both know; ", 100)
 		for i := range 3 {
-			if _, err := purged.Save(t.Context(), fmt.Append([]byte(state), i)); err != nil {
+			if _, err := purged.Save(t.Context(), fmt.Append([]byte(state), i), client.Tags(fmt.Sprint("step=", i))); err != nil {
 				t.Fatal(err)
 			}
 			if i != 1 {
@@ -122,6 +122,9 @@ func TestBackup_Purge(t *testing.T) {
 					}
 					if got, err := h.Materialise(v); err != nil || string(got) != state+"1" {
 						t.Errorf("%s has another fork: %v", f.Name, err)
+					}
+					if len(v.Tags) != 1 || v.Tags[0] != "step=1" {
+						t.Errorf("in %s, the fork has the tags %q", f.Name, v.Tags)
 					}
 					forks++
 				}

@@ -33,7 +33,7 @@ func pages(t *testing.T, conn *grpc.ClientConn, method string, m protoreflect.Me
 	t.Helper()
 	for token := ""; ; {
 		req, resp := dynamicpb.NewMessage(m.Input()), dynamicpb.NewMessage(m.Output())
-		asked := fmt.Sprintf(`{"namespace":"default","kind":"RESOURCE_KIND_CLAIM","limit":%d,"page_token":%q}`, limit, token)
+		asked := fmt.Sprintf(`{"namespace":"default","kind":"RESOURCE_KIND_CLAIM","tags":["t"],"limit":%d,"page_token":%q}`, limit, token)
 		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(asked), req); err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +66,7 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		}
 		own, err := admin.Agent(name).Claim(ctx)
 		if err == nil {
-			_, err = own.Save(ctx, []byte("x"), client.Label(hawser.LabelAsks, "why?"))
+			_, err = own.Save(ctx, []byte("x"), client.Label(hawser.LabelAsks, "why?"), client.Tags("t"))
 		}
 		if err == nil {
 			_, err = admin.Cut(ctx, name, client.CutAgents(name, "hidden/z"))

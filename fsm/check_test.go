@@ -42,11 +42,29 @@ func CheckStore(t *testing.T, m *Machine) {
 	k.checkTxns()
 	k.checkMessages()
 	k.checkCuts()
+	k.checkTagKeys()
 	k.checkEffects()
 	k.checkEvents()
 	k.equal(k.countedPurges, k.purges, "purges")
 	k.checkUsages()
 	k.checkRecent(m)
+}
+
+// checkTagKeys checks that the index has two keys for each tag of a live or trashed agent, and no more.
+func (k *checker) checkTagKeys() {
+	k.t.Helper()
+	want := 0
+	for id, live := range k.agents {
+		for _, a := range append([]table.AgentRecord{live}, k.graves[id]...) {
+			tags := 0
+			if i := slices.IndexFunc(k.chains[id], func(rec *table.VersionRecord) bool { return rec.Number == a.Live }); i >= 0 {
+				tags = len(k.chains[id][i].Tags.List)
+			}
+			k.equal(a.Tagged, tags > 0, "%s@%d: is tagged", id, a.Live)
+			want += 2 * tags
+		}
+	}
+	k.equal(k.tagKeys, want, "keys in the index of tags")
 }
 
 // checkEvents checks the number of stored events, and that their revisions are in ascending order.
@@ -131,6 +149,7 @@ type checker struct {
 	// purges is the actual number of purge records, and countedPurges is the stored counter.
 	purges, countedPurges uint64
 	usages                []*table.Usage
+	tagKeys               int
 }
 
 func (k *checker) read() {
@@ -223,6 +242,8 @@ func (k *checker) value(key, value []byte) (err error) {
 			k.parts[id] = map[uint32][]byte{}
 		}
 		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // skip the format byte and the checksum
+	case key[0] == table.PrefixTag:
+		k.tagKeys++
 	case key[0] == table.PrefixMetric: // the TestMetrics_ tests check these keys
 	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert check these keys
 	case key[0] == table.PrefixDueIndex || key[0] == table.PrefixServed: // TestQueues_MatchRecomputation checks these keys

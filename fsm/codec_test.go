@@ -141,6 +141,7 @@ var (
 			Agent: sampleSave.Agent, Force: true, Content: sampleSave.Content,
 			Emit: []inbox.Emission{{Agent: sampleSave.Agent, Payload: []byte("p")}, {Agent: sampleSave.Agent, Payload: []byte("q"), Create: true}},
 		},
+		&history.Save{Agent: sampleSave.Agent, Tags: &table.Tags{List: []string{"a", "b"}, Order: 7}, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, IfUnowned: true, Content: sampleSave.Content},
 		&history.Save{Agent: sampleSave.Agent, Fence: 300, EndLease: sampleLease, Content: sampleSave.Content},
 		&alert.Set{

@@ -369,6 +369,9 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 	if mark != "" {
 		s.Labels = map[string]string{"mark": mark}
 	}
+	if g.model.level >= table.Level5 && g.rng.IntN(3) == 0 {
+		s.Tags = randomTags(g.rng)
+	}
 	for g.rng.IntN(4) == 0 {
 		s.DerivedFrom = append(s.DerivedFrom, hawser.VersionRef{Agent: g.name(), Number: 1 + g.rng.Uint64N(20)})
 	}

@@ -36,8 +36,10 @@ func LevelOf(c Command) uint32 {
 // CheckLevel returns an error if c needs a higher feature level than have, which is the cluster's
 // level. Proposing such a command would stop any member that does not support it. The level never
 // decreases, so a command that passes the check may be proposed at any later time.
-func CheckLevel(c Command, have uint32) error {
-	need := LevelOf(c)
+func CheckLevel(c Command, have uint32) error { return RequireLevel(LevelOf(c), have) }
+
+// RequireLevel returns an error if the cluster's feature level, have, is below need.
+func RequireLevel(need, have uint32) error {
 	if have >= need {
 		return nil
 	}

@@ -69,6 +69,7 @@ type modelNumber struct {
 	sha    hawser.Hash
 	state  []byte
 	txn    string
+	tags   table.Tags
 	// gone, bad and pinned apply only if the request created a version, which a delete does not.
 	gone, bad, pinned bool
 }
@@ -279,7 +280,7 @@ func (m *model) save(c *history.Save, got hawser.Code, states map[hawser.Hash][]
 	if code := m.mayStage(a, c, got); code != hawser.CodeOK {
 		return code, 0
 	}
-	a.live = m.add(a, modelNumber{kind: hawser.RequestSave, nonce: c.Request.Nonce, expect: c.Expect, sha: c.SHA256, state: states[c.SHA256]})
+	a.live = m.add(a, modelNumber{kind: hawser.RequestSave, nonce: c.Request.Nonce, expect: c.Expect, sha: c.SHA256, state: states[c.SHA256], tags: a.tagsAfter(c)})
 	return hawser.CodeOK, a.live
 }
 
@@ -308,7 +309,7 @@ func (m *model) copy(id, source hawser.AgentID, number uint64, n modelNumber) (h
 	if v == nil {
 		return code, 0
 	}
-	n.sha, n.state = v.sha, v.state
+	n.sha, n.state, n.tags = v.sha, v.state, m.agent(source).tags()
 	a := m.agent(id)
 	a.live = m.add(a, n)
 	return hawser.CodeOK, a.live
@@ -372,6 +373,7 @@ func (m *model) check(machine *fsm.Machine) {
 	defer v.Close()
 	m.checkHoldings(v)
 	m.checkTxns(v)
+	m.checkTags(v)
 	for id, a := range m.agents {
 		if a.head() == 0 {
 			continue

@@ -202,7 +202,7 @@ func (m *model) commit(t *modelTxn, before uint64) {
 		p.acknowledged = p.quiet
 		if s := p.save; s != nil {
 			a := m.agent(p.agent)
-			p.version = m.add(a, modelNumber{kind: hawser.RequestTxn, nonce: s.Request.Nonce, expect: s.Expect, sha: s.SHA256, state: m.states[s.SHA256], txn: t.begin.ID.ID})
+			p.version = m.add(a, modelNumber{kind: hawser.RequestTxn, nonce: s.Request.Nonce, expect: s.Expect, sha: s.SHA256, state: m.states[s.SHA256], txn: t.begin.ID.ID, tags: a.tagsAfter(s)})
 			a.live = p.version
 			m.committed[s.SHA256] = true
 		}

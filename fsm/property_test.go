@@ -60,6 +60,7 @@ func TestMachine_Model(t *testing.T) {
 		}
 		g.model.check(g.m)
 	}
+	restore(t, g.m).see(func(v *fsm.View) error { g.model.checkLiveTags(v); return nil })
 	t.Logf("commands %v, %d deltas did not fit, transactions %v", done, g.model.refused, g.model.outcomes)
 }
 

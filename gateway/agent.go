@@ -93,14 +93,24 @@ type agentsRequest struct {
 	space
 	paged
 	reading
-	Prefix   string `query:"prefix" doc:"name prefix, in whole path segments"`
-	Contains string `query:"contains" doc:"only names that contain this text, ignoring case; a page may then be short or empty even if more pages follow"`
-	Detail   bool   `query:"detail" doc:"if true, include inbox and sizes; a page then has at most 100 agents"`
+	Prefix   string     `query:"prefix" doc:"name prefix, in whole path segments"`
+	Tags     wantedTags `query:"tag" doc:"only agents with this tag, sorted by their order, highest first; up to 4, which must all match. Needs feature level 5"`
+	Contains string     `query:"contains" doc:"only names that contain this text, ignoring case; a page may then be short or empty even if more pages follow"`
+	Detail   bool       `query:"detail" doc:"if true, include inbox and sizes; a page then has at most 100 agents"`
 }
 
 type agentsAnswer struct {
 	Agents []listedAgent `json:"agents"`
 	Next   string        `json:"next" doc:"token for the next page; empty on the last page"`
+}
+
+// options returns the options that list up to limit agents, starting at the page token *next.
+func (in *agentsRequest) options(limit int, next *string) []client.ListOption {
+	options := in.listOptions(paged{Limit: uint64(limit)}, next)
+	if in.Tags != nil {
+		options = append(options, client.HasTags(in.Tags...))
+	}
+	return options
 }
 
 func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, error) {
@@ -114,7 +124,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 	}
 	for scanned := 0; scanned < maxScanned; scanned += batch {
 		before, found := out.Next, []listedAgent{}
-		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: uint64(batch)}, &out.Next)...) {
+		for a, err := range in.client.Agents(ctx, in.Prefix, in.options(batch, &out.Next)...) {
 			if err != nil {
 				return nil, err
 			}

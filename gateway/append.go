@@ -18,6 +18,7 @@ type appendRequest struct {
 	writing
 	claiming
 	carrying
+	tagging
 	Base        uint64 `query:"base" required:"true" doc:"the version from which the state takes its first bytes; it may be older than the newest version"`
 	BaseSize    uint64 `query:"base_size" doc:"the size of the base in bytes"`
 	Keep        uint64 `query:"keep" doc:"the number of bytes that the state takes from the start of the base; the body follows them"`
@@ -57,7 +58,8 @@ func (s *Server) appendState(ctx context.Context, in *appendRequest) (*madeAnswe
 	ctx = in.applyTo(ctx)
 	var v hawser.Version
 	err := in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
-		v, err = a.Append(ctx, state, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.Consume(consume...))...)
+		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.Consume(consume...))
+		v, err = a.Append(ctx, state, in.withTags(options)...)
 		return err
 	})
 	if err != nil {

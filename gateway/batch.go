@@ -32,6 +32,8 @@ type savePart struct {
 	Seen        *seen             `json:"seen,omitzero" doc:"same as the Hawser-Seen header; an Idempotency-Key requires either seen or if_match"`
 	Fence       jsonview.Fence    `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
+	Tags        []string          `json:"tags,omitzero" doc:"replaces the agent's tags and order; an empty list removes them; omit to keep them"`
+	Order       *uint64           `json:"order,omitempty" doc:"same as the Hawser-Order header"`
 	ContentType string            `json:"content_type,omitempty"`
 	Schema      string            `json:"schema,omitempty"`
 	DerivedFrom []jsonview.Ref    `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
@@ -131,6 +133,7 @@ func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]cl
 		return nil, err
 	}
 	options := withWrites(writes, client.Labels(p.Labels), client.ContentType(p.ContentType), client.Schema(p.Schema), client.ReadBase(), client.Consume(p.Consume...))
+	options = tagging{Tags: p.Tags, Order: p.Order}.withTags(options)
 	for _, from := range p.DerivedFrom {
 		id, err := hawser.NewAgentID(cmp.Or(from.Namespace, in.Namespace), from.Agent)
 		if err != nil {

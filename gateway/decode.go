@@ -181,7 +181,7 @@ func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 	return refuse(hawser.CodeInvalid, r, "this route does not accept a body; pass the parameters in the query string")
 }
 
-// set parses a parameter's values into a field. A map or tags field accepts several values, which a
+// set parses a parameter's values into a field. A repeatable or tags field accepts several values, which a
 // header may separate with commas.
 func (x parameter) set(field reflect.Value, values []string) error {
 	if field.Kind() == reflect.Pointer {
@@ -191,9 +191,9 @@ func (x parameter) set(field reflect.Value, values []string) error {
 	switch {
 	case field.Type() == reflect.TypeFor[tags]():
 		values = []string{strings.Join(values, ",")}
-	case field.Kind() != reflect.Map && len(values) > 1:
+	case !isRepeatable(field.Type()) && len(values) > 1:
 		return errors.New("is given more than once")
-	case field.Kind() == reflect.Map && x.in == "header":
+	case isRepeatable(field.Type()) && x.in == "header":
 		values = strings.Split(strings.Join(values, ","), ",")
 	}
 	for _, value := range values {
@@ -208,6 +208,11 @@ func (x parameter) set(field reflect.Value, values []string) error {
 		}
 	}
 	return nil
+}
+
+// isRepeatable reports whether a parameter of type t collects several values.
+func isRepeatable(t reflect.Type) bool {
+	return t.Kind() == reflect.Map || t == reflect.TypeFor[agentTags]() || t == reflect.TypeFor[wantedTags]()
 }
 
 func setOne(field reflect.Value, value string) (err error) {

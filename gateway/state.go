@@ -23,6 +23,7 @@ type saveRequest struct {
 	writing
 	claiming
 	carrying
+	tagging
 	Instance    string `header:"Hawser-Instance" doc:"name of the saving process"`
 	Labels      labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
 	Schema      string `header:"Hawser-Schema" doc:"schema of the state, for later readers"`
@@ -56,7 +57,7 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 		defer patched.Release()
 		in.State, in.ContentType, options = patched.State, in.DeltaOf, append(options, patched)
 	}
-	options = append(options, contentType(in.ContentType))
+	options = in.withTags(append(options, contentType(in.ContentType)))
 	var v hawser.Version
 	err := in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
 		v, err = a.Save(ctx, in.State, withWrites(writes, options...)...)
@@ -132,14 +133,16 @@ func (in *restoreRequest) hasFilter() bool { return len(in.Labels)+len(in.Encode
 
 // stateAnswer is a response with a state as its body and the version's metadata as headers.
 type stateAnswer struct {
-	ETag     etag   `header:"ETag"`
-	Seen     seen   `header:"Hawser-Seen"`
-	Digest   digest `header:"Repr-Digest"`
-	Labels   labels `header:"Hawser-Label"`
-	Schema   string `header:"Hawser-Schema"`
-	Instance string `header:"Hawser-Instance"`
-	Created  string `header:"Hawser-Created"`
-	Revision uint64 `header:"Hawser-Revision" doc:"the revision that the response reflects, for Hawser-Consistency in later reads; sent only with a state"`
+	ETag     etag      `header:"ETag"`
+	Seen     seen      `header:"Hawser-Seen"`
+	Digest   digest    `header:"Repr-Digest"`
+	Labels   labels    `header:"Hawser-Label"`
+	Tags     agentTags `header:"Hawser-Tag"`
+	Order    uint64    `header:"Hawser-Order"`
+	Schema   string    `header:"Hawser-Schema"`
+	Instance string    `header:"Hawser-Instance"`
+	Created  string    `header:"Hawser-Created"`
+	Revision uint64    `header:"Hawser-Revision" doc:"the revision that the response reflects, for Hawser-Consistency in later reads; sent only with a state"`
 
 	found     hawser.Version
 	state     []byte
@@ -156,7 +159,7 @@ func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreReque
 	}
 	out := &stateAnswer{
 		ETag: etag(v.Number), Digest: digest(v.SHA256), Labels: v.Labels, Schema: v.Schema, Instance: v.Instance,
-		Created: v.CreatedAt.UTC().Format(time.RFC3339Nano), found: v,
+		Created: v.CreatedAt.UTC().Format(time.RFC3339Nano), Tags: v.Tags, Order: v.Order, found: v,
 		Seen: seenBy(a), unchanged: !in.NoneMatch.noneMatches(v.Number),
 	}
 	if keepsRange(in.IfRange, v.Number) {

@@ -169,6 +169,7 @@ type voteStateRequest struct {
 	inTxn
 	writing
 	carrying
+	tagging
 	Acknowledges bool   `query:"acknowledges" doc:"whether the agent has work to do after the decision, and will acknowledge the decision"`
 	Instance     string `header:"Hawser-Instance" doc:"name of the voting process"`
 	Labels       labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
@@ -182,7 +183,7 @@ func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing,
 	a := in.agent()
 	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
 		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())
-		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, options...)
+		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, in.withTags(options)...)
 	})
 }
 

@@ -206,7 +206,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 		switch {
 		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):
 		case w.Name() == workload.IdentitiesName && !r.needsAuth() && len(r.Workloads) == 0,
-			(w.Name() == workload.QueuesName || w.Name() == workload.StreamsName) && r.Previous != "" && len(r.Workloads) == 0: // these need feature level 4
+			slices.Contains([]string{workload.QueuesName, workload.StreamsName, workload.TagsName}, w.Name()) && r.Previous != "" && len(r.Workloads) == 0: // these need feature level 4 or 5
 			r.report.Skipped = append(r.report.Skipped, "the workload "+w.Name())
 		default:
 			r.runner.Workloads = append(r.runner.Workloads, w)

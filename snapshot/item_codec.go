@@ -116,7 +116,7 @@ func (v *Version) fields(f *fields) {
 		f.Uint(v.Expect)
 	}
 	f.String(&v.Instance, &v.ContentType, &v.Schema)
-	f.Labels(&v.Labels)
+	v.labelFields(f)
 	if hasOrigin {
 		f.ref(&v.Origin)
 	}
@@ -127,4 +127,14 @@ func (v *Version) fields(f *fields) {
 	f.check(v.State == hawser.VersionLive || v.State == hawser.VersionBad, "its state is impossible")
 	f.check(v.Number > 0 && v.Parent < v.Number, "its number is impossible")
 	f.check(v.Segment > 0, "it is of no segment")
+}
+
+// labelFields encodes or decodes the labels and the tags, which share one list.
+func (v *Version) labelFields(f *fields) {
+	tags := codec.Tags{List: v.Tags, Order: v.Order}
+	labels := codec.PackTags(v.Labels, tags)
+	if f.Labels(&labels); f.Decoding() {
+		v.Labels, tags = codec.UnpackTags(labels)
+		v.Tags, v.Order = tags.List, tags.Order
+	}
 }

@@ -189,7 +189,7 @@ func (e *redactor) walk(m proto.Message) {
 		for _, claimed := range m.GetClaims() {
 			e.versions(claimed.GetHead())
 		}
-	case *hawserv1.AgentsResponse:
+	case interface{ GetAgents() []*hawserv1.AgentInfo }:
 		for _, a := range m.GetAgents() {
 			e.versions(a.GetVersion())
 		}

@@ -146,6 +146,7 @@ var Table = []Row{
 	}),
 	agentRow[*hawserv1.RestoreRequest](hawserv1.State_Restore_FullMethodName, auth.Read),
 	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
+	listRow[*hawserv1.FindAgentsRequest](hawserv1.State_FindAgents_FullMethodName),
 	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *permissionCheck, _ *hawserv1.NamespacesRequest) {
 		q.somewhere(auth.Read, "")
 	}).forSome(ofAll),

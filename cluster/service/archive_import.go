@@ -14,6 +14,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -38,6 +39,18 @@ func (r *importer) take(ctx context.Context, items [][]byte) error {
 	return r.abortIfInvalid(ctx, r.restore(ctx, items))
 }
 
+// awaitItemLevel waits for the feature level that an item needs. Members of earlier releases cannot
+// decode the rule ExpireFinishedAfter, and would lose tags.
+func (r *importer) awaitItemLevel(ctx context.Context, item snapshot.Item) error {
+	if p, ok := item.(*snapshot.Policy); ok && p.Retention.ExpireFinishedAfter != 0 {
+		return r.b.awaitLevel(ctx, &history.SetRetention{Rules: &p.Retention})
+	}
+	if v, ok := item.(*snapshot.Version); ok && len(v.Tags) > 0 {
+		return r.b.awaitLevel(ctx, &history.Save{Tags: &table.Tags{List: v.Tags}})
+	}
+	return nil
+}
+
 func (r *importer) restore(ctx context.Context, all [][]byte) error {
 	items := make([][]byte, 0, len(all))
 	for _, item := range all {
@@ -53,12 +66,8 @@ func (r *importer) restore(ctx context.Context, all [][]byte) error {
 		if err != nil {
 			return badImport(fmt.Sprintf("item %d: %v", r.seen, err))
 		}
-		if p, ok := parsed.(*snapshot.Policy); ok && p.Retention.ExpireFinishedAfter != 0 {
-			// Wait for the feature level that supports ExpireFinishedAfter, because members of
-			// earlier releases cannot decode that retention rule.
-			if err := r.b.awaitLevel(ctx, &history.SetRetention{Rules: &p.Retention}); err != nil {
-				return err
-			}
+		if err := r.awaitItemLevel(ctx, parsed); err != nil {
+			return err
 		}
 		if !isAccess {
 			items = append(items, item)

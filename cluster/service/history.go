@@ -172,11 +172,13 @@ func (s *Service) DeletedAgents(ctx context.Context, r *hawserv1.DeletedAgentsRe
 			return mergeLists(q.node.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.DeletedAgent, error) {
 				return q.DeletedAgents(namespace, part, after, limit)
 			}, name)
-		}, func(d hawser.DeletedAgent) *hawserv1.DeletedAgent {
-			return &hawserv1.DeletedAgent{
-				Agent: wire.AgentToProto(d.ID), Versions: d.Versions, StoredSize: uint64(d.StoredSize), DeletedAt: timestamppb.New(d.DeletedAt), Recreated: d.Recreated,
-			}
-		}, name)
+		}, deletedToProto, name)
 		return &hawserv1.DeletedAgentsResponse{Header: q.header, Agents: items, NextPageToken: next}, err
 	})
+}
+
+func deletedToProto(d hawser.DeletedAgent) *hawserv1.DeletedAgent {
+	return &hawserv1.DeletedAgent{
+		Agent: wire.AgentToProto(d.ID), Versions: d.Versions, StoredSize: uint64(d.StoredSize), DeletedAt: timestamppb.New(d.DeletedAt), Recreated: d.Recreated,
+	}
 }

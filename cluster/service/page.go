@@ -51,6 +51,7 @@ const (
 	pageNamespaces
 	pageWaiting
 	pageDeleted
+	pageTagged
 )
 
 const (

@@ -52,15 +52,16 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	})
 }
 
-// checkSaveLevel rejects a save with fields of feature level 4 in a cluster below that level. An older
+// checkSaveLevel rejects a save with fields of feature level 4 or later in a cluster below their level. An older
 // leader would ignore those fields. A caller that can claim or release the agent with separate calls
 // gets an error that it does not retry.
 func (b *Backend) checkSaveLevel(command *history.Save) error {
 	if command.FieldLevel() < table.Level4 {
 		return nil
 	}
-	err := fsm.CheckLevel(command, b.Machine.Info().Level)
-	if err != nil && command.ReplacesClaimCall() {
+	level := b.Machine.Info().Level
+	err := fsm.CheckLevel(command, level)
+	if level < table.Level4 && command.ReplacesClaimCall() {
 		return hawser.Errorf(hawser.CodeUnimplemented, "save", command.Agent.String(),
 			"a save that ends a lease or requires an unowned agent needs feature level 4; use separate calls to claim and release the agent")
 	}

@@ -48,7 +48,7 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		Expect:   id.Expect,
 		Instance: r.GetInstance(),
 		Fence:    r.GetFence(), Force: r.GetForce(), IfUnowned: r.GetIfUnowned(),
-		Labels:      r.GetLabels(),
+		Labels:      wire.SaveLabels(r),
 		ContentType: r.GetContentType(),
 		Schema:      r.GetSchema(),
 		SHA256:      hawser.Hash(r.GetSha256()),
@@ -57,6 +57,9 @@ func saveCommand(r *hawserv1.SaveRequest) (*history.Save, hawser.RequestID, erro
 		if command.EndLease, err = wire.LeaseFromProto(r.GetEndLease()); err != nil {
 			return nil, none, err
 		}
+	}
+	if err := setSaveTags(command, r.GetTags()); err != nil {
+		return nil, none, err
 	}
 	if command.Effects, err = effectEnds("save", agent, r.GetEffects()); err != nil {
 		return nil, none, err

@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/tag"
 )
 
 // Delete removes an agent with all its versions. Request.Seen is its condition: it must be the
@@ -150,6 +151,9 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 			return table.Result{}, err
 		}
 	} else if err := c.emptyTrash(a.ID); err != nil { // a permanent delete also removes earlier deleted agents with this name
+		return table.Result{}, err
+	}
+	if err := tag.Set(c.Tx, a, table.Tags{}); err != nil {
 		return table.Result{}, err
 	}
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number

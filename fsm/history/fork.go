@@ -126,7 +126,7 @@ func (c Histories) share(at table.Place) error {
 
 // CopyVersion returns the record for a new version that shares the keyframe or delta of an existing
 // version, and so needs no storage of its own. It adds a reference to that keyframe or delta.
-// Number 0 means the head.
+// The record has the agent's current tags. Number 0 means the head.
 func (c Histories) CopyVersion(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	origin, refusal, err := c.restorable(id, number)
 	if err != nil || refusal != nil {
@@ -136,10 +136,14 @@ func (c Histories) CopyVersion(id hawser.AgentID, number uint64) (rec *table.Ver
 	if err != nil {
 		return nil, nil, err
 	}
+	tags, err := c.currentTags(id)
+	if err != nil {
+		return nil, nil, err
+	}
 	s.refer(origin.Position)
 	return &table.VersionRecord{
 		SHA: origin.SHA, Size: origin.Size, Segment: origin.Segment, Position: origin.Position,
-		ContentType: origin.ContentType, Schema: origin.Schema, Labels: origin.Labels,
+		ContentType: origin.ContentType, Schema: origin.Schema, Labels: origin.Labels, Tags: tags,
 		Origin: hawser.VersionRef{Agent: id, Number: origin.Number},
 	}, nil, nil
 }

@@ -220,8 +220,10 @@ func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 	if refusal, err := m.attach(table.Place{Segment: item.Segment, Position: item.Position}); refusal != nil || err != nil {
 		return refusal, err
 	}
-	m.addRecord(a, recordOf(item))
-	return nil, nil
+	rec := recordOf(item)
+	err = m.c.importTags(a, rec)
+	m.addRecord(a, rec)
+	return nil, err
 }
 
 func recordOf(item *snapshot.Version) *table.VersionRecord {
@@ -230,7 +232,7 @@ func recordOf(item *snapshot.Version) *table.VersionRecord {
 		Size: uint64(item.Size), Stored: uint64(item.StoredSize), Parent: item.Parent, Epoch: item.Epoch,
 		Created: item.CreatedAt.UnixNano(), Revision: item.Revision, Segment: item.Segment, Position: item.Position, Pinned: item.Pinned,
 		Instance: item.Instance, ContentType: item.ContentType, Schema: item.Schema, Labels: item.Labels,
-		Origin: item.Origin, Derived: item.DerivedFrom,
+		Origin: item.Origin, Derived: item.DerivedFrom, Tags: table.Tags{List: item.Tags, Order: item.Order},
 	}
 }
 

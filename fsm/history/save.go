@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/tag"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
@@ -72,6 +73,8 @@ type Save struct {
 	Emit    []inbox.Emission
 	// Effects lists outcomes of effects, which are recorded only if the version is created.
 	Effects []effect.EffectEnd
+	// Tags, if not nil, replaces the agent's tags. It needs [table.Level5].
+	Tags *table.Tags
 }
 
 // Base names the version that a delta starts from.
@@ -87,10 +90,16 @@ func (s *Save) Fields(f *table.Fields) {
 	s.Request.Fields(f)
 	f.Optional(&s.Expect)
 	f.Uint(&s.Fence)
-	creates, endsLease := s.creates(), !s.EndLease.IsZero()
-	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends); endsLease {
+	creates, endsLease, hasTags := s.creates(), !s.EndLease.IsZero(), s.Tags != nil
+	if table.Flags(f, &s.Force, &creates, &s.IfUnowned, &endsLease, &s.Appends, &hasTags); endsLease {
 		f.Raw(s.EndLease[:])
 		f.Check(!s.EndLease.IsZero())
+	}
+	if hasTags {
+		if f.Decoding() {
+			s.Tags = new(table.Tags)
+		}
+		s.Tags.Fields(f)
 	}
 	f.String(&s.Instance)
 	f.Labels(&s.Labels)
@@ -242,6 +251,8 @@ func (s *Save) Check() error {
 		return err
 	}
 	switch {
+	case s.Tags != nil && !s.Tags.IsValid():
+		return table.Invalid("save", "invalid tags")
 	case s.IfUnowned && (s.Fence != 0 || s.Force):
 		return table.Invalid("save", "a save that requires an unowned agent cannot have a fence or be forced")
 	case !s.EndLease.IsZero() && (s.Fence == 0 || s.Force):
@@ -342,7 +353,9 @@ func (s *Save) StoreContent(c Histories, a *table.Agent, content Stored) (rec *t
 	} else if at, refusal, err = c.storeDelta(a, s, content); err != nil || refusal != nil {
 		return nil, refusal, err
 	}
-	return s.record(at, content.Bytes), nil, nil
+	rec = s.record(at, content.Bytes)
+	rec.Tags, err = s.tagsAfter(c, a)
+	return rec, nil, err
 }
 
 // record returns the record of the version that s creates. The argument at locates the version's
@@ -376,6 +389,9 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	if a.Live == 0 {
 		a.Created, a.Oldest = c.State.Time, rec.Number
 		c.State.Agents++
+	}
+	if err := tag.Set(c.Tx, a, rec.Tags); err != nil {
+		return table.Result{}, err
 	}
 	c.Revise()
 	rec.Parent, rec.Epoch = a.Live, a.WriteEpoch

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/stream"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/tag"
 )
 
 // A deleted agent that can be undeleted has a trash record. While that record exists, [Reclaim]
@@ -101,15 +102,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	isBack := a.Live == 0
-	earlier := &g.agents[0]
-	for i := 1; i < len(g.agents) && err == nil; i++ {
-		err = c.prepend(earlier, &g.agents[i])
-		earlier = &g.agents[i]
-	}
-	if err == nil {
-		err = c.prepend(earlier, &a.AgentRecord)
-	}
-	if err != nil {
+	if err := c.prependAll(g, a); err != nil {
 		return table.Result{}, err
 	}
 	c.Drop(trashKey(u.Agent))
@@ -127,6 +120,23 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		}
 	}
 	return c.undeleteResult(a)
+}
+
+// prependAll adds the deleted agents in g to the start of the history of agent a.
+func (c Histories) prependAll(g *trashRecord, a *table.Agent) error {
+	tags, err := c.unindex(a, g) // the creation time changes, and with it the default order
+	earlier := &g.agents[0]
+	for i := 1; i < len(g.agents) && err == nil; i++ {
+		err = c.prepend(earlier, &g.agents[i])
+		earlier = &g.agents[i]
+	}
+	if err == nil {
+		err = c.prepend(earlier, &a.AgentRecord)
+	}
+	if err != nil {
+		return err
+	}
+	return tag.Set(c.Tx, a, tags)
 }
 
 // prepend adds the versions and effects of earlier, a deleted agent with the same name, to the
@@ -223,7 +233,7 @@ func (c Histories) moveToTrash(a *table.Agent) error {
 	g.agents, g.isSafe = append(g.agents, was), c.State.Level >= table.Level3
 	c.Put(trashKey(a.ID), table.Encode(nil, g))
 	a.Journal = 0
-	return nil
+	return tag.AddDeleted(c.Tx, a.ID, &was)
 }
 
 // dropFromTrash removes the n oldest agents from trash record g, and deletes the record if it becomes empty.
@@ -243,7 +253,7 @@ func (c Histories) dropFromTrash(id hawser.AgentID, g *trashRecord, n int) error
 			return err
 		}
 	}
-	return nil
+	return tag.RemoveDeleted(c.Tx, id, gone)
 }
 
 // emptyTrash removes all agents with the given name from the trash.

@@ -67,6 +67,8 @@ type AgentRecord struct {
 	// Streaming is set if the agent's output stream has an open turn: output without a step name
 	// that is not yet committed or reset. It is stored from [Level4] on.
 	Streaming bool
+	// Tagged is set if the version Live has tags, from [Level5] on.
+	Tagged bool
 }
 
 // Fields implements [Record].
@@ -77,7 +79,7 @@ func (a *AgentRecord) Fields(f *Fields) {
 	f.Uint(&a.Epoch, &a.Queued, &a.Turn, &a.Open, &a.Journal)
 	f.Bool(&a.Fenced)
 	Flags(f, &a.Busy, &a.Streaming)
-	Flags(f, &a.Locked, &a.Indexed)
+	Flags(f, &a.Locked, &a.Indexed, &a.Tagged)
 	f.Check(a.Cleared <= a.Floor && a.Floor <= a.Head && a.Live <= a.Head && (a.Live == 0 || a.Live > a.Floor) && a.Stubs <= a.Head && a.MissingUpTo <= a.Head &&
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))
 }

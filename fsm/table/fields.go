@@ -8,6 +8,9 @@ import "github.com/hawserdb/hawser/internal/codec"
 // Fields encodes or decodes the fields of a [Record].
 type Fields = codec.Fields
 
+// Tags holds the tags of an agent, and its order.
+type Tags = codec.Tags
+
 // StoredFormat is the first byte of every stored value except contents and parts.
 const StoredFormat = codec.StoredFormat
 

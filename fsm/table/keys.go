@@ -64,6 +64,7 @@ import (
 //	C ns 0 name              cut
 //	G ns 0 name              trash: deleted agents with this name that can be undeleted
 //	E segment position       content of a removed version, to be erased
+//	L                        index of tags; see package tag
 //	M ns                     size of a namespace's metrics
 //	M ns 0 name              counters and anomalies of an agent's metrics
 //	M ns 1 time name         agents with metrics, by the time of their last set
@@ -114,6 +115,7 @@ const (
 	PrefixCut       = 'C'
 	PrefixErasure   = 'E'
 	PrefixTrash     = 'G'
+	PrefixTag       = 'L'
 	PrefixMetric    = 'M'
 	PrefixPast      = 'P'
 	PrefixDueIndex  = 'Q'

@@ -50,6 +50,8 @@ type VersionRecord struct {
 	// Moved identifies the messages that a save consumed and sent; see Save.Moved in package
 	// history.
 	Moved []byte
+	// Tags holds the agent's tags as of this version, from [Level5] on.
+	Tags Tags
 }
 
 // MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].
@@ -64,7 +66,7 @@ func (c *VersionRecord) Fields(f *Fields) {
 	c.Head(f)
 	f.String(&c.Instance, &c.ContentType, &c.Schema)
 	f.Labels(&c.Labels)
-	c.originFields(f)
+	c.optionalFields(f)
 	f.Refs(&c.Derived)
 	f.String(&c.Txn)
 	if f.Bytes(&c.Moved); f.Decoding() {
@@ -94,11 +96,15 @@ func (c *VersionRecord) Head(f *Fields) {
 	}
 }
 
-func (c *VersionRecord) originFields(f *Fields) {
-	has := !c.Origin.IsZero()
-	if f.Bool(&has); has {
+func (c *VersionRecord) optionalFields(f *Fields) {
+	hasOrigin, hasTags := !c.Origin.IsZero(), !c.Tags.IsEmpty()
+	if Flags(f, &hasOrigin, &hasTags); hasOrigin {
 		f.Ref(&c.Origin)
 		f.Check(!c.Origin.IsZero())
+	}
+	if hasTags {
+		c.Tags.Fields(f)
+		f.Check(!c.Tags.IsEmpty())
 	}
 }
 
@@ -118,6 +124,7 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 		Instance: c.Instance, Labels: c.Labels, ContentType: c.ContentType, Schema: c.Schema,
 		CreatedAt: Unix(c.Created), Revision: c.Revision, State: c.State, StoredSize: int64(c.Stored),
 		Origin: c.Origin, DerivedFrom: c.Derived, Pinned: c.Pinned, Txn: c.Txn, MovedMessages: len(c.Moved) > 0,
+		Tags: c.Tags.List, Order: c.Tags.Order,
 	}
 }
 

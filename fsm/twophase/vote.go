@@ -47,11 +47,11 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 	}
 }
 
-// FieldLevel returns [table.Level4] if the vote's state uses a field that was added in that level.
-// Such a vote is always rejected, but older nodes could not decode it.
+// FieldLevel returns the level of the vote's state if it uses a field of [table.Level4] or later,
+// which older nodes could not decode.
 func (v *VoteTxn) FieldLevel() uint32 {
 	if v.State != nil && v.State.FieldLevel() >= table.Level4 {
-		return table.Level4
+		return v.State.FieldLevel()
 	}
 	return 0
 }

@@ -71,7 +71,7 @@ func (l *loader) take(item snapshot.Item) error {
 		l.head = item.Live
 	case *snapshot.Version:
 		item.Segment, item.Position, item.SHA256, item.Nonce, item.DerivedFrom = emptySegment, 0, hawser.Hash{}, hawser.Nonce{}, nil
-		item.Instance, item.ContentType, item.Schema = "", "", ""
+		item.Instance, item.ContentType, item.Schema, item.Tags, item.Order = "", "", "", nil, 0
 		if item.Number != l.head {
 			item.Labels = nil
 		}

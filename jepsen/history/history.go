@@ -154,6 +154,9 @@ const (
 	Streamed Kind = "streamed"
 	// Turn records a stored Version whose step streamed Number chunks as the attempt Value.
 	Turn Kind = "turn"
+	// Tagged compares a result that depends on tags, Values, with the expected result, Agents. Reason
+	// describes the query or the write.
+	Tagged Kind = "tagged"
 	// Begun records that the process of Node started, or resumed after a long pause.
 	Begun Kind = "begun"
 	// Semaphore declares how many clients may hold a lock at once. Agent is the lock's name, and

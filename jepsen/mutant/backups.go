@@ -125,6 +125,12 @@ func ofBackups() []Mutant {
 			Workloads: light, Faults: []string{"lose-cluster"},
 		},
 		{
+			Name: "tags-not-restored", Defect: "a restore does not index the tags",
+			By:   []string{"tags survive a restore"},
+			File: "fsm/history/tags.go", Change: []string{"if rec.Number != a.Live {", "if true {"},
+			Workloads: light, Faults: []string{"lose-cluster"},
+		},
+		{
 			Name: "stream-gap-hidden", Defect: "after a restore, a stream's reader gets half of a text and a normal end",
 			By:   []string{"streams show a restore's gap"},
 			File: "fsm/stream/lost.go", Change: []string{"if tx.State.Level < table.Level5 {", "if true {"},

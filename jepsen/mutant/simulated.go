@@ -125,6 +125,18 @@ func Simulated() []Mutant {
 			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
 		},
 		{
+			Name: "tags-dropped-by-save", Defect: "a save without tags removes the agent's tags",
+			By:   []string{"tags"},
+			File: "fsm/history/tags.go", Change: []string{"return tag.Of(c.Tx, a.ID, &a.AgentRecord)", "return table.Tags{}, nil"},
+			Workloads: []string{"tags"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "tag-order-stale", Defect: "the index of tags keeps an agent at its previous order",
+			By:   []string{"tags"},
+			File: "fsm/tag/index.go", Change: []string{"if old.Order == tags.Order {", "if true {"},
+			Workloads: []string{"tags"}, Faults: []string{"slow-links"},
+		},
+		{
 			Name: "append-repeated", Defect: "a stream executes the retry of its newest append again",
 			By:   []string{"streams"},
 			File: "fsm/stream/append.go", Change: []string{"w.sequence >= c.Sequence", "w.sequence > c.Sequence"},

@@ -200,7 +200,7 @@ func (x OutcomeResponse_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeResponse_Outcome.Descriptor instead.
 func (OutcomeResponse_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31, 0}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34, 0}
 }
 
 type SaveRequest struct {
@@ -244,7 +244,11 @@ type SaveRequest struct {
 	EndLease []byte `protobuf:"bytes,31,opt,name=end_lease,json=endLease,proto3" json:"end_lease,omitempty"`
 	// If set, the save needs no fence, even if the agent was claimed before. The save fails with BUSY
 	// while the agent has an owner. This has the same restrictions as end_lease.
-	IfUnowned     bool `protobuf:"varint,32,opt,name=if_unowned,json=ifUnowned,proto3" json:"if_unowned,omitempty"`
+	IfUnowned bool `protobuf:"varint,32,opt,name=if_unowned,json=ifUnowned,proto3" json:"if_unowned,omitempty"`
+	// If present, this replaces the agent's tags and order. It requires feature level 5. Nodes of 0.3.0
+	// and earlier would ignore the field, so also send the label "tags need feature level 5\n". Those
+	// nodes reject its newline, and later nodes drop the label.
+	Tags          *Tags `protobuf:"bytes,33,opt,name=tags,proto3" json:"tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -412,6 +416,69 @@ func (x *SaveRequest) GetIfUnowned() bool {
 	return false
 }
 
+func (x *SaveRequest) GetTags() *Tags {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+// Tags holds the tags by which FindAgents finds an agent.
+type Tags struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 16 tags of 1 to 117 bytes, without control characters. An empty list removes all tags.
+	Tags []string `protobuf:"bytes,1,rep,name=tags,proto3" json:"tags,omitempty"`
+	// The agent's sort key, from 1 to 2^53-1. It requires a tag. The default is the agent's creation
+	// time in Unix microseconds.
+	Order         *uint64 `protobuf:"varint,2,opt,name=order,proto3,oneof" json:"order,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tags) Reset() {
+	*x = Tags{}
+	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tags) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tags) ProtoMessage() {}
+
+func (x *Tags) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tags.ProtoReflect.Descriptor instead.
+func (*Tags) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Tags) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Tags) GetOrder() uint64 {
+	if x != nil && x.Order != nil {
+		return *x.Order
+	}
+	return 0
+}
+
 // Emission is a message that a save sends.
 type Emission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -429,7 +496,7 @@ type Emission struct {
 
 func (x *Emission) Reset() {
 	*x = Emission{}
-	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	mi := &file_hawser_v1_state_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +508,7 @@ func (x *Emission) String() string {
 func (*Emission) ProtoMessage() {}
 
 func (x *Emission) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[1]
+	mi := &file_hawser_v1_state_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +521,7 @@ func (x *Emission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Emission.ProtoReflect.Descriptor instead.
 func (*Emission) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{1}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Emission) GetAgent() *Agent {
@@ -499,7 +566,7 @@ type StagedVote struct {
 
 func (x *StagedVote) Reset() {
 	*x = StagedVote{}
-	mi := &file_hawser_v1_state_proto_msgTypes[2]
+	mi := &file_hawser_v1_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +578,7 @@ func (x *StagedVote) String() string {
 func (*StagedVote) ProtoMessage() {}
 
 func (x *StagedVote) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[2]
+	mi := &file_hawser_v1_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +591,7 @@ func (x *StagedVote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedVote.ProtoReflect.Descriptor instead.
 func (*StagedVote) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{2}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StagedVote) GetTxn() string {
@@ -557,7 +624,7 @@ type SavePartsRequest struct {
 
 func (x *SavePartsRequest) Reset() {
 	*x = SavePartsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[3]
+	mi := &file_hawser_v1_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +636,7 @@ func (x *SavePartsRequest) String() string {
 func (*SavePartsRequest) ProtoMessage() {}
 
 func (x *SavePartsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[3]
+	mi := &file_hawser_v1_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +649,7 @@ func (x *SavePartsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavePartsRequest.ProtoReflect.Descriptor instead.
 func (*SavePartsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{3}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SavePartsRequest) GetMessage() isSavePartsRequest_Message {
@@ -656,7 +723,7 @@ type PartsEnd struct {
 
 func (x *PartsEnd) Reset() {
 	*x = PartsEnd{}
-	mi := &file_hawser_v1_state_proto_msgTypes[4]
+	mi := &file_hawser_v1_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +735,7 @@ func (x *PartsEnd) String() string {
 func (*PartsEnd) ProtoMessage() {}
 
 func (x *PartsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[4]
+	mi := &file_hawser_v1_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +748,7 @@ func (x *PartsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartsEnd.ProtoReflect.Descriptor instead.
 func (*PartsEnd) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PartsEnd) GetParts() uint32 {
@@ -713,7 +780,7 @@ type SaveResponse struct {
 
 func (x *SaveResponse) Reset() {
 	*x = SaveResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[5]
+	mi := &file_hawser_v1_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +792,7 @@ func (x *SaveResponse) String() string {
 func (*SaveResponse) ProtoMessage() {}
 
 func (x *SaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[5]
+	mi := &file_hawser_v1_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +805,7 @@ func (x *SaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveResponse.ProtoReflect.Descriptor instead.
 func (*SaveResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SaveResponse) GetHeader() *Header {
@@ -780,7 +847,7 @@ type SaveAllRequest struct {
 
 func (x *SaveAllRequest) Reset() {
 	*x = SaveAllRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[6]
+	mi := &file_hawser_v1_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +859,7 @@ func (x *SaveAllRequest) String() string {
 func (*SaveAllRequest) ProtoMessage() {}
 
 func (x *SaveAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[6]
+	mi := &file_hawser_v1_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +872,7 @@ func (x *SaveAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAllRequest.ProtoReflect.Descriptor instead.
 func (*SaveAllRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SaveAllRequest) GetSaves() []*SaveRequest {
@@ -828,7 +895,7 @@ type SaveAllResponse struct {
 
 func (x *SaveAllResponse) Reset() {
 	*x = SaveAllResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[7]
+	mi := &file_hawser_v1_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +907,7 @@ func (x *SaveAllResponse) String() string {
 func (*SaveAllResponse) ProtoMessage() {}
 
 func (x *SaveAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[7]
+	mi := &file_hawser_v1_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +920,7 @@ func (x *SaveAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveAllResponse.ProtoReflect.Descriptor instead.
 func (*SaveAllResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SaveAllResponse) GetHeader() *Header {
@@ -891,7 +958,7 @@ type ReadOptions struct {
 
 func (x *ReadOptions) Reset() {
 	*x = ReadOptions{}
-	mi := &file_hawser_v1_state_proto_msgTypes[8]
+	mi := &file_hawser_v1_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +970,7 @@ func (x *ReadOptions) String() string {
 func (*ReadOptions) ProtoMessage() {}
 
 func (x *ReadOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[8]
+	mi := &file_hawser_v1_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +983,7 @@ func (x *ReadOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadOptions.ProtoReflect.Descriptor instead.
 func (*ReadOptions) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadOptions) GetConsistency() Consistency {
@@ -959,7 +1026,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[9]
+	mi := &file_hawser_v1_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1038,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[9]
+	mi := &file_hawser_v1_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1051,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RestoreRequest) GetAgent() *Agent {
@@ -1061,7 +1128,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[10]
+	mi := &file_hawser_v1_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1140,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[10]
+	mi := &file_hawser_v1_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1153,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RestoreResponse) GetHeader() *Header {
@@ -1167,7 +1234,7 @@ type AgentsRequest struct {
 
 func (x *AgentsRequest) Reset() {
 	*x = AgentsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[11]
+	mi := &file_hawser_v1_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1246,7 @@ func (x *AgentsRequest) String() string {
 func (*AgentsRequest) ProtoMessage() {}
 
 func (x *AgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[11]
+	mi := &file_hawser_v1_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1259,7 @@ func (x *AgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentsRequest.ProtoReflect.Descriptor instead.
 func (*AgentsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{11}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AgentsRequest) GetNamespace() string {
@@ -1242,7 +1309,7 @@ type AgentsResponse struct {
 
 func (x *AgentsResponse) Reset() {
 	*x = AgentsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[12]
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1254,7 +1321,7 @@ func (x *AgentsResponse) String() string {
 func (*AgentsResponse) ProtoMessage() {}
 
 func (x *AgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[12]
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1267,7 +1334,7 @@ func (x *AgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentsResponse.ProtoReflect.Descriptor instead.
 func (*AgentsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AgentsResponse) GetHeader() *Header {
@@ -1291,6 +1358,173 @@ func (x *AgentsResponse) GetNextPageToken() string {
 	return ""
 }
 
+type FindAgentsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Select names that start with these segments: "crew" matches crew and crew/a, but not crewman.
+	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The page size, at most 1,000. 0 means 100.
+	Limit     uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	// 1 to 4 tags, which must all match. The node scans the agents that have the first tag.
+	Tags []string `protobuf:"bytes,6,rep,name=tags,proto3" json:"tags,omitempty"`
+	// Find the agents that Undelete can restore, in no particular order, instead of the live agents.
+	Deleted       bool `protobuf:"varint,7,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindAgentsRequest) Reset() {
+	*x = FindAgentsRequest{}
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindAgentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindAgentsRequest) ProtoMessage() {}
+
+func (x *FindAgentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindAgentsRequest.ProtoReflect.Descriptor instead.
+func (*FindAgentsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FindAgentsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *FindAgentsRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *FindAgentsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *FindAgentsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *FindAgentsRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *FindAgentsRequest) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *FindAgentsRequest) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+type FindAgentsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Agents []*AgentInfo           `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
+	// The token that requests the next page. It is empty on the last page. Any page may be short or
+	// empty.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The results of a request for deleted agents.
+	Deleted       []*DeletedAgent `protobuf:"bytes,4,rep,name=deleted,proto3" json:"deleted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindAgentsResponse) Reset() {
+	*x = FindAgentsResponse{}
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindAgentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindAgentsResponse) ProtoMessage() {}
+
+func (x *FindAgentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindAgentsResponse.ProtoReflect.Descriptor instead.
+func (*FindAgentsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *FindAgentsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *FindAgentsResponse) GetAgents() []*AgentInfo {
+	if x != nil {
+		return x.Agents
+	}
+	return nil
+}
+
+func (x *FindAgentsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *FindAgentsResponse) GetDeleted() []*DeletedAgent {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
 type DeletedAgentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The namespace whose deleted agents are listed.
@@ -1307,7 +1541,7 @@ type DeletedAgentsRequest struct {
 
 func (x *DeletedAgentsRequest) Reset() {
 	*x = DeletedAgentsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1553,7 @@ func (x *DeletedAgentsRequest) String() string {
 func (*DeletedAgentsRequest) ProtoMessage() {}
 
 func (x *DeletedAgentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1566,7 @@ func (x *DeletedAgentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgentsRequest.ProtoReflect.Descriptor instead.
 func (*DeletedAgentsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeletedAgentsRequest) GetNamespace() string {
@@ -1386,7 +1620,7 @@ type DeletedAgent struct {
 
 func (x *DeletedAgent) Reset() {
 	*x = DeletedAgent{}
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1398,7 +1632,7 @@ func (x *DeletedAgent) String() string {
 func (*DeletedAgent) ProtoMessage() {}
 
 func (x *DeletedAgent) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1411,7 +1645,7 @@ func (x *DeletedAgent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgent.ProtoReflect.Descriptor instead.
 func (*DeletedAgent) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeletedAgent) GetAgent() *Agent {
@@ -1461,7 +1695,7 @@ type DeletedAgentsResponse struct {
 
 func (x *DeletedAgentsResponse) Reset() {
 	*x = DeletedAgentsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1707,7 @@ func (x *DeletedAgentsResponse) String() string {
 func (*DeletedAgentsResponse) ProtoMessage() {}
 
 func (x *DeletedAgentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1720,7 @@ func (x *DeletedAgentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedAgentsResponse.ProtoReflect.Descriptor instead.
 func (*DeletedAgentsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeletedAgentsResponse) GetHeader() *Header {
@@ -1524,7 +1758,7 @@ type NamespacesRequest struct {
 
 func (x *NamespacesRequest) Reset() {
 	*x = NamespacesRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1770,7 @@ func (x *NamespacesRequest) String() string {
 func (*NamespacesRequest) ProtoMessage() {}
 
 func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1783,7 @@ func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesRequest.ProtoReflect.Descriptor instead.
 func (*NamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NamespacesRequest) GetLimit() uint32 {
@@ -1592,7 +1826,7 @@ type NamespaceInfo struct {
 
 func (x *NamespaceInfo) Reset() {
 	*x = NamespaceInfo{}
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1604,7 +1838,7 @@ func (x *NamespaceInfo) String() string {
 func (*NamespaceInfo) ProtoMessage() {}
 
 func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1617,7 +1851,7 @@ func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceInfo.ProtoReflect.Descriptor instead.
 func (*NamespaceInfo) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NamespaceInfo) GetName() string {
@@ -1651,7 +1885,7 @@ type NamespaceSize struct {
 
 func (x *NamespaceSize) Reset() {
 	*x = NamespaceSize{}
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1897,7 @@ func (x *NamespaceSize) String() string {
 func (*NamespaceSize) ProtoMessage() {}
 
 func (x *NamespaceSize) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1910,7 @@ func (x *NamespaceSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceSize.ProtoReflect.Descriptor instead.
 func (*NamespaceSize) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *NamespaceSize) GetAgents() uint64 {
@@ -1726,7 +1960,7 @@ type NamespacesResponse struct {
 
 func (x *NamespacesResponse) Reset() {
 	*x = NamespacesResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1972,7 @@ func (x *NamespacesResponse) String() string {
 func (*NamespacesResponse) ProtoMessage() {}
 
 func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1985,7 @@ func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesResponse.ProtoReflect.Descriptor instead.
 func (*NamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *NamespacesResponse) GetHeader() *Header {
@@ -1793,7 +2027,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +2039,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +2052,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VersionsRequest) GetAgent() *Agent {
@@ -1874,7 +2108,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +2120,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +2133,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VersionsResponse) GetHeader() *Header {
@@ -1934,7 +2168,7 @@ type HeadsRequest struct {
 
 func (x *HeadsRequest) Reset() {
 	*x = HeadsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +2180,7 @@ func (x *HeadsRequest) String() string {
 func (*HeadsRequest) ProtoMessage() {}
 
 func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +2193,7 @@ func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsRequest.ProtoReflect.Descriptor instead.
 func (*HeadsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HeadsRequest) GetAgents() []*Agent {
@@ -1989,7 +2223,7 @@ type HeadsResponse struct {
 
 func (x *HeadsResponse) Reset() {
 	*x = HeadsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2235,7 @@ func (x *HeadsResponse) String() string {
 func (*HeadsResponse) ProtoMessage() {}
 
 func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2248,7 @@ func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsResponse.ProtoReflect.Descriptor instead.
 func (*HeadsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HeadsResponse) GetHeader() *Header {
@@ -2044,7 +2278,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2290,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2303,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ShowRequest) GetAgent() *Agent {
@@ -2104,7 +2338,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2116,7 +2350,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2129,7 +2363,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShowResponse) GetHeader() *Header {
@@ -2170,7 +2404,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2416,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2429,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRequest) GetAgent() *Agent {
@@ -2235,7 +2469,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2481,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2494,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *UndeleteRequest) GetAgent() *Agent {
@@ -2281,7 +2515,7 @@ type UndeleteResponse struct {
 
 func (x *UndeleteResponse) Reset() {
 	*x = UndeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2527,7 @@ func (x *UndeleteResponse) String() string {
 func (*UndeleteResponse) ProtoMessage() {}
 
 func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2540,7 @@ func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteResponse.ProtoReflect.Descriptor instead.
 func (*UndeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UndeleteResponse) GetHeader() *Header {
@@ -2336,7 +2570,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2582,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2595,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteResponse) GetHeader() *Header {
@@ -2397,7 +2631,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2643,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2656,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OutcomeRequest) GetAgent() *Agent {
@@ -2465,7 +2699,7 @@ type OutcomeResponse struct {
 
 func (x *OutcomeResponse) Reset() {
 	*x = OutcomeResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2711,7 @@ func (x *OutcomeResponse) String() string {
 func (*OutcomeResponse) ProtoMessage() {}
 
 func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2724,7 @@ func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeResponse.ProtoReflect.Descriptor instead.
 func (*OutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OutcomeResponse) GetHeader() *Header {
@@ -2541,7 +2775,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2787,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2800,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RollbackRequest) GetAgent() *Agent {
@@ -2629,7 +2863,7 @@ type RollbackResponse struct {
 
 func (x *RollbackResponse) Reset() {
 	*x = RollbackResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2875,7 @@ func (x *RollbackResponse) String() string {
 func (*RollbackResponse) ProtoMessage() {}
 
 func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2888,7 @@ func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RollbackResponse) GetHeader() *Header {
@@ -2696,7 +2930,7 @@ type ForkRequest struct {
 
 func (x *ForkRequest) Reset() {
 	*x = ForkRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2708,7 +2942,7 @@ func (x *ForkRequest) String() string {
 func (*ForkRequest) ProtoMessage() {}
 
 func (x *ForkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2721,7 +2955,7 @@ func (x *ForkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkRequest.ProtoReflect.Descriptor instead.
 func (*ForkRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ForkRequest) GetAgent() *Agent {
@@ -2777,7 +3011,7 @@ type ForkResponse struct {
 
 func (x *ForkResponse) Reset() {
 	*x = ForkResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +3023,7 @@ func (x *ForkResponse) String() string {
 func (*ForkResponse) ProtoMessage() {}
 
 func (x *ForkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +3036,7 @@ func (x *ForkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkResponse.ProtoReflect.Descriptor instead.
 func (*ForkResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ForkResponse) GetHeader() *Header {
@@ -2838,7 +3072,7 @@ type PinRequest struct {
 
 func (x *PinRequest) Reset() {
 	*x = PinRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +3084,7 @@ func (x *PinRequest) String() string {
 func (*PinRequest) ProtoMessage() {}
 
 func (x *PinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +3097,7 @@ func (x *PinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinRequest.ProtoReflect.Descriptor instead.
 func (*PinRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PinRequest) GetAgent() *Agent {
@@ -2897,7 +3131,7 @@ type PinResponse struct {
 
 func (x *PinResponse) Reset() {
 	*x = PinResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2909,7 +3143,7 @@ func (x *PinResponse) String() string {
 func (*PinResponse) ProtoMessage() {}
 
 func (x *PinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2922,7 +3156,7 @@ func (x *PinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinResponse.ProtoReflect.Descriptor instead.
 func (*PinResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PinResponse) GetHeader() *Header {
@@ -2950,7 +3184,7 @@ type RemoveVersionsRequest struct {
 
 func (x *RemoveVersionsRequest) Reset() {
 	*x = RemoveVersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2962,7 +3196,7 @@ func (x *RemoveVersionsRequest) String() string {
 func (*RemoveVersionsRequest) ProtoMessage() {}
 
 func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2975,7 +3209,7 @@ func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveVersionsRequest) GetAgent() *Agent {
@@ -3001,7 +3235,7 @@ type RemoveVersionsResponse struct {
 
 func (x *RemoveVersionsResponse) Reset() {
 	*x = RemoveVersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3247,7 @@ func (x *RemoveVersionsResponse) String() string {
 func (*RemoveVersionsResponse) ProtoMessage() {}
 
 func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3260,7 @@ func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveVersionsResponse) GetHeader() *Header {
@@ -3049,7 +3283,7 @@ type ImpactRequest struct {
 
 func (x *ImpactRequest) Reset() {
 	*x = ImpactRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3061,7 +3295,7 @@ func (x *ImpactRequest) String() string {
 func (*ImpactRequest) ProtoMessage() {}
 
 func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3074,7 +3308,7 @@ func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactRequest.ProtoReflect.Descriptor instead.
 func (*ImpactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ImpactRequest) GetAgent() *Agent {
@@ -3118,7 +3352,7 @@ type ImpactResponse struct {
 
 func (x *ImpactResponse) Reset() {
 	*x = ImpactResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3130,7 +3364,7 @@ func (x *ImpactResponse) String() string {
 func (*ImpactResponse) ProtoMessage() {}
 
 func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3143,7 +3377,7 @@ func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactResponse.ProtoReflect.Descriptor instead.
 func (*ImpactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ImpactResponse) GetHeader() *Header {
@@ -3181,7 +3415,7 @@ type Affected struct {
 
 func (x *Affected) Reset() {
 	*x = Affected{}
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3427,7 @@ func (x *Affected) String() string {
 func (*Affected) ProtoMessage() {}
 
 func (x *Affected) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3440,7 @@ func (x *Affected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affected.ProtoReflect.Descriptor instead.
 func (*Affected) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Affected) GetAgent() *Agent {
@@ -3243,7 +3477,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3489,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3502,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VerifyRequest) GetNamespace() string {
@@ -3309,7 +3543,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3321,7 +3555,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3334,7 +3568,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *VerifyResponse) GetHeader() *Header {
@@ -3382,7 +3616,7 @@ type BadVersion struct {
 
 func (x *BadVersion) Reset() {
 	*x = BadVersion{}
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3394,7 +3628,7 @@ func (x *BadVersion) String() string {
 func (*BadVersion) ProtoMessage() {}
 
 func (x *BadVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3407,7 +3641,7 @@ func (x *BadVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadVersion.ProtoReflect.Descriptor instead.
 func (*BadVersion) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BadVersion) GetNumber() uint64 {
@@ -3443,7 +3677,7 @@ type RetentionRules struct {
 
 func (x *RetentionRules) Reset() {
 	*x = RetentionRules{}
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3455,7 +3689,7 @@ func (x *RetentionRules) String() string {
 func (*RetentionRules) ProtoMessage() {}
 
 func (x *RetentionRules) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3468,7 +3702,7 @@ func (x *RetentionRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRules.ProtoReflect.Descriptor instead.
 func (*RetentionRules) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RetentionRules) GetKeepLast() uint64 {
@@ -3534,7 +3768,7 @@ type RetentionPolicy struct {
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3546,7 +3780,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3559,7 +3793,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RetentionPolicy) GetNamespace() string {
@@ -3598,7 +3832,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[48]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3610,7 +3844,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[48]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3623,7 +3857,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{48}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetRetentionRequest) GetNamespace() string {
@@ -3671,7 +3905,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[49]
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3683,7 +3917,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[49]
+	mi := &file_hawser_v1_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3696,7 +3930,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{49}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetRetentionResponse) GetHeader() *Header {
@@ -3747,7 +3981,7 @@ type RetentionRequest struct {
 
 func (x *RetentionRequest) Reset() {
 	*x = RetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[50]
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +3993,7 @@ func (x *RetentionRequest) String() string {
 func (*RetentionRequest) ProtoMessage() {}
 
 func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[50]
+	mi := &file_hawser_v1_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +4006,7 @@ func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRequest.ProtoReflect.Descriptor instead.
 func (*RetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{50}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RetentionRequest) GetNamespace() string {
@@ -3813,7 +4047,7 @@ type RetentionResponse struct {
 
 func (x *RetentionResponse) Reset() {
 	*x = RetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[51]
+	mi := &file_hawser_v1_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3825,7 +4059,7 @@ func (x *RetentionResponse) String() string {
 func (*RetentionResponse) ProtoMessage() {}
 
 func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[51]
+	mi := &file_hawser_v1_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3838,7 +4072,7 @@ func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionResponse.ProtoReflect.Descriptor instead.
 func (*RetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{51}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RetentionResponse) GetHeader() *Header {
@@ -3884,7 +4118,7 @@ type ResumeRetentionRequest struct {
 
 func (x *ResumeRetentionRequest) Reset() {
 	*x = ResumeRetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	mi := &file_hawser_v1_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +4130,7 @@ func (x *ResumeRetentionRequest) String() string {
 func (*ResumeRetentionRequest) ProtoMessage() {}
 
 func (x *ResumeRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[52]
+	mi := &file_hawser_v1_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +4143,7 @@ func (x *ResumeRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{52}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{55}
 }
 
 type ResumeRetentionResponse struct {
@@ -3923,7 +4157,7 @@ type ResumeRetentionResponse struct {
 
 func (x *ResumeRetentionResponse) Reset() {
 	*x = ResumeRetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	mi := &file_hawser_v1_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4169,7 @@ func (x *ResumeRetentionResponse) String() string {
 func (*ResumeRetentionResponse) ProtoMessage() {}
 
 func (x *ResumeRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[53]
+	mi := &file_hawser_v1_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4182,7 @@ func (x *ResumeRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{53}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ResumeRetentionResponse) GetHeader() *Header {
@@ -3969,7 +4203,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xa9\x06\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xce\x06\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -3992,11 +4226,16 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\aeffects\x18\x0e \x03(\v2\x14.hawser.v1.EffectEndR\aeffects\x12\x1b\n" +
 	"\tend_lease\x18\x1f \x01(\fR\bendLease\x12\x1d\n" +
 	"\n" +
-	"if_unowned\x18  \x01(\bR\tifUnowned\x1a9\n" +
+	"if_unowned\x18  \x01(\bR\tifUnowned\x12#\n" +
+	"\x04tags\x18! \x01(\v2\x0f.hawser.v1.TagsR\x04tags\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"\xd8\x01\n" +
+	"\x0f_expect_versionJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x14\x10\x1f\"?\n" +
+	"\x04Tags\x12\x12\n" +
+	"\x04tags\x18\x01 \x03(\tR\x04tags\x12\x19\n" +
+	"\x05order\x18\x02 \x01(\x04H\x00R\x05order\x88\x01\x01B\b\n" +
+	"\x06_order\"\xd8\x01\n" +
 	"\bEmission\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x127\n" +
 	"\x06labels\x18\x02 \x03(\v2\x1f.hawser.v1.Emission.LabelsEntryR\x06labels\x12\x18\n" +
@@ -4062,7 +4301,21 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x0eAgentsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\x06agents\x18\x02 \x03(\v2\x14.hawser.v1.AgentInfoR\x06agents\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xad\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xd8\x01\n" +
+	"\x11FindAgentsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12*\n" +
+	"\x04read\x18\x05 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x12\n" +
+	"\x04tags\x18\x06 \x03(\tR\x04tags\x12\x18\n" +
+	"\adeleted\x18\a \x01(\bR\adeleted\"\xc8\x01\n" +
+	"\x12FindAgentsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
+	"\x06agents\x18\x02 \x03(\v2\x14.hawser.v1.AgentInfoR\x06agents\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x121\n" +
+	"\adeleted\x18\x04 \x03(\v2\x17.hawser.v1.DeletedAgentR\adeleted\"\xad\x01\n" +
 	"\x14DeletedAgentsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -4281,13 +4534,15 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x15REQUEST_KIND_ROLLBACK\x10\x03\x12\x15\n" +
 	"\x11REQUEST_KIND_FORK\x10\x04\x12\x1c\n" +
 	"\x18REQUEST_KIND_TRANSACTION\x10\x05\x12\x1d\n" +
-	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\xe7\v\n" +
+	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\xb2\f\n" +
 	"\x05State\x127\n" +
 	"\x04Save\x12\x16.hawser.v1.SaveRequest\x1a\x17.hawser.v1.SaveResponse\x12C\n" +
 	"\tSaveParts\x12\x1b.hawser.v1.SavePartsRequest\x1a\x17.hawser.v1.SaveResponse(\x01\x12@\n" +
 	"\aSaveAll\x12\x19.hawser.v1.SaveAllRequest\x1a\x1a.hawser.v1.SaveAllResponse\x12B\n" +
 	"\aRestore\x12\x19.hawser.v1.RestoreRequest\x1a\x1a.hawser.v1.RestoreResponse0\x01\x12=\n" +
 	"\x06Agents\x12\x18.hawser.v1.AgentsRequest\x1a\x19.hawser.v1.AgentsResponse\x12I\n" +
+	"\n" +
+	"FindAgents\x12\x1c.hawser.v1.FindAgentsRequest\x1a\x1d.hawser.v1.FindAgentsResponse\x12I\n" +
 	"\n" +
 	"Namespaces\x12\x1c.hawser.v1.NamespacesRequest\x1a\x1d.hawser.v1.NamespacesResponse\x12C\n" +
 	"\bVersions\x12\x1a.hawser.v1.VersionsRequest\x1a\x1b.hawser.v1.VersionsResponse\x12:\n" +
@@ -4320,238 +4575,248 @@ func file_hawser_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_hawser_v1_state_proto_goTypes = []any{
 	(Consistency)(0),                // 0: hawser.v1.Consistency
 	(RequestKind)(0),                // 1: hawser.v1.RequestKind
 	(OutcomeResponse_Outcome)(0),    // 2: hawser.v1.OutcomeResponse.Outcome
 	(*SaveRequest)(nil),             // 3: hawser.v1.SaveRequest
-	(*Emission)(nil),                // 4: hawser.v1.Emission
-	(*StagedVote)(nil),              // 5: hawser.v1.StagedVote
-	(*SavePartsRequest)(nil),        // 6: hawser.v1.SavePartsRequest
-	(*PartsEnd)(nil),                // 7: hawser.v1.PartsEnd
-	(*SaveResponse)(nil),            // 8: hawser.v1.SaveResponse
-	(*SaveAllRequest)(nil),          // 9: hawser.v1.SaveAllRequest
-	(*SaveAllResponse)(nil),         // 10: hawser.v1.SaveAllResponse
-	(*ReadOptions)(nil),             // 11: hawser.v1.ReadOptions
-	(*RestoreRequest)(nil),          // 12: hawser.v1.RestoreRequest
-	(*RestoreResponse)(nil),         // 13: hawser.v1.RestoreResponse
-	(*AgentsRequest)(nil),           // 14: hawser.v1.AgentsRequest
-	(*AgentsResponse)(nil),          // 15: hawser.v1.AgentsResponse
-	(*DeletedAgentsRequest)(nil),    // 16: hawser.v1.DeletedAgentsRequest
-	(*DeletedAgent)(nil),            // 17: hawser.v1.DeletedAgent
-	(*DeletedAgentsResponse)(nil),   // 18: hawser.v1.DeletedAgentsResponse
-	(*NamespacesRequest)(nil),       // 19: hawser.v1.NamespacesRequest
-	(*NamespaceInfo)(nil),           // 20: hawser.v1.NamespaceInfo
-	(*NamespaceSize)(nil),           // 21: hawser.v1.NamespaceSize
-	(*NamespacesResponse)(nil),      // 22: hawser.v1.NamespacesResponse
-	(*VersionsRequest)(nil),         // 23: hawser.v1.VersionsRequest
-	(*VersionsResponse)(nil),        // 24: hawser.v1.VersionsResponse
-	(*HeadsRequest)(nil),            // 25: hawser.v1.HeadsRequest
-	(*HeadsResponse)(nil),           // 26: hawser.v1.HeadsResponse
-	(*ShowRequest)(nil),             // 27: hawser.v1.ShowRequest
-	(*ShowResponse)(nil),            // 28: hawser.v1.ShowResponse
-	(*DeleteRequest)(nil),           // 29: hawser.v1.DeleteRequest
-	(*UndeleteRequest)(nil),         // 30: hawser.v1.UndeleteRequest
-	(*UndeleteResponse)(nil),        // 31: hawser.v1.UndeleteResponse
-	(*DeleteResponse)(nil),          // 32: hawser.v1.DeleteResponse
-	(*OutcomeRequest)(nil),          // 33: hawser.v1.OutcomeRequest
-	(*OutcomeResponse)(nil),         // 34: hawser.v1.OutcomeResponse
-	(*RollbackRequest)(nil),         // 35: hawser.v1.RollbackRequest
-	(*RollbackResponse)(nil),        // 36: hawser.v1.RollbackResponse
-	(*ForkRequest)(nil),             // 37: hawser.v1.ForkRequest
-	(*ForkResponse)(nil),            // 38: hawser.v1.ForkResponse
-	(*PinRequest)(nil),              // 39: hawser.v1.PinRequest
-	(*PinResponse)(nil),             // 40: hawser.v1.PinResponse
-	(*RemoveVersionsRequest)(nil),   // 41: hawser.v1.RemoveVersionsRequest
-	(*RemoveVersionsResponse)(nil),  // 42: hawser.v1.RemoveVersionsResponse
-	(*ImpactRequest)(nil),           // 43: hawser.v1.ImpactRequest
-	(*ImpactResponse)(nil),          // 44: hawser.v1.ImpactResponse
-	(*Affected)(nil),                // 45: hawser.v1.Affected
-	(*VerifyRequest)(nil),           // 46: hawser.v1.VerifyRequest
-	(*VerifyResponse)(nil),          // 47: hawser.v1.VerifyResponse
-	(*BadVersion)(nil),              // 48: hawser.v1.BadVersion
-	(*RetentionRules)(nil),          // 49: hawser.v1.RetentionRules
-	(*RetentionPolicy)(nil),         // 50: hawser.v1.RetentionPolicy
-	(*SetRetentionRequest)(nil),     // 51: hawser.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),    // 52: hawser.v1.SetRetentionResponse
-	(*RetentionRequest)(nil),        // 53: hawser.v1.RetentionRequest
-	(*RetentionResponse)(nil),       // 54: hawser.v1.RetentionResponse
-	(*ResumeRetentionRequest)(nil),  // 55: hawser.v1.ResumeRetentionRequest
-	(*ResumeRetentionResponse)(nil), // 56: hawser.v1.ResumeRetentionResponse
-	nil,                             // 57: hawser.v1.SaveRequest.LabelsEntry
-	nil,                             // 58: hawser.v1.Emission.LabelsEntry
-	nil,                             // 59: hawser.v1.VersionsRequest.LabelsEntry
-	(*Agent)(nil),                   // 60: hawser.v1.Agent
-	(*RequestID)(nil),               // 61: hawser.v1.RequestID
-	(*Payload)(nil),                 // 62: hawser.v1.Payload
-	(*VersionRef)(nil),              // 63: hawser.v1.VersionRef
-	(*EffectEnd)(nil),               // 64: hawser.v1.EffectEnd
-	(*Header)(nil),                  // 65: hawser.v1.Header
-	(*Version)(nil),                 // 66: hawser.v1.Version
-	(*Chain)(nil),                   // 67: hawser.v1.Chain
-	(*Base)(nil),                    // 68: hawser.v1.Base
-	(*Message)(nil),                 // 69: hawser.v1.Message
-	(*Effect)(nil),                  // 70: hawser.v1.Effect
-	(*AgentInfo)(nil),               // 71: hawser.v1.AgentInfo
-	(*timestamppb.Timestamp)(nil),   // 72: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 73: google.protobuf.Duration
+	(*Tags)(nil),                    // 4: hawser.v1.Tags
+	(*Emission)(nil),                // 5: hawser.v1.Emission
+	(*StagedVote)(nil),              // 6: hawser.v1.StagedVote
+	(*SavePartsRequest)(nil),        // 7: hawser.v1.SavePartsRequest
+	(*PartsEnd)(nil),                // 8: hawser.v1.PartsEnd
+	(*SaveResponse)(nil),            // 9: hawser.v1.SaveResponse
+	(*SaveAllRequest)(nil),          // 10: hawser.v1.SaveAllRequest
+	(*SaveAllResponse)(nil),         // 11: hawser.v1.SaveAllResponse
+	(*ReadOptions)(nil),             // 12: hawser.v1.ReadOptions
+	(*RestoreRequest)(nil),          // 13: hawser.v1.RestoreRequest
+	(*RestoreResponse)(nil),         // 14: hawser.v1.RestoreResponse
+	(*AgentsRequest)(nil),           // 15: hawser.v1.AgentsRequest
+	(*AgentsResponse)(nil),          // 16: hawser.v1.AgentsResponse
+	(*FindAgentsRequest)(nil),       // 17: hawser.v1.FindAgentsRequest
+	(*FindAgentsResponse)(nil),      // 18: hawser.v1.FindAgentsResponse
+	(*DeletedAgentsRequest)(nil),    // 19: hawser.v1.DeletedAgentsRequest
+	(*DeletedAgent)(nil),            // 20: hawser.v1.DeletedAgent
+	(*DeletedAgentsResponse)(nil),   // 21: hawser.v1.DeletedAgentsResponse
+	(*NamespacesRequest)(nil),       // 22: hawser.v1.NamespacesRequest
+	(*NamespaceInfo)(nil),           // 23: hawser.v1.NamespaceInfo
+	(*NamespaceSize)(nil),           // 24: hawser.v1.NamespaceSize
+	(*NamespacesResponse)(nil),      // 25: hawser.v1.NamespacesResponse
+	(*VersionsRequest)(nil),         // 26: hawser.v1.VersionsRequest
+	(*VersionsResponse)(nil),        // 27: hawser.v1.VersionsResponse
+	(*HeadsRequest)(nil),            // 28: hawser.v1.HeadsRequest
+	(*HeadsResponse)(nil),           // 29: hawser.v1.HeadsResponse
+	(*ShowRequest)(nil),             // 30: hawser.v1.ShowRequest
+	(*ShowResponse)(nil),            // 31: hawser.v1.ShowResponse
+	(*DeleteRequest)(nil),           // 32: hawser.v1.DeleteRequest
+	(*UndeleteRequest)(nil),         // 33: hawser.v1.UndeleteRequest
+	(*UndeleteResponse)(nil),        // 34: hawser.v1.UndeleteResponse
+	(*DeleteResponse)(nil),          // 35: hawser.v1.DeleteResponse
+	(*OutcomeRequest)(nil),          // 36: hawser.v1.OutcomeRequest
+	(*OutcomeResponse)(nil),         // 37: hawser.v1.OutcomeResponse
+	(*RollbackRequest)(nil),         // 38: hawser.v1.RollbackRequest
+	(*RollbackResponse)(nil),        // 39: hawser.v1.RollbackResponse
+	(*ForkRequest)(nil),             // 40: hawser.v1.ForkRequest
+	(*ForkResponse)(nil),            // 41: hawser.v1.ForkResponse
+	(*PinRequest)(nil),              // 42: hawser.v1.PinRequest
+	(*PinResponse)(nil),             // 43: hawser.v1.PinResponse
+	(*RemoveVersionsRequest)(nil),   // 44: hawser.v1.RemoveVersionsRequest
+	(*RemoveVersionsResponse)(nil),  // 45: hawser.v1.RemoveVersionsResponse
+	(*ImpactRequest)(nil),           // 46: hawser.v1.ImpactRequest
+	(*ImpactResponse)(nil),          // 47: hawser.v1.ImpactResponse
+	(*Affected)(nil),                // 48: hawser.v1.Affected
+	(*VerifyRequest)(nil),           // 49: hawser.v1.VerifyRequest
+	(*VerifyResponse)(nil),          // 50: hawser.v1.VerifyResponse
+	(*BadVersion)(nil),              // 51: hawser.v1.BadVersion
+	(*RetentionRules)(nil),          // 52: hawser.v1.RetentionRules
+	(*RetentionPolicy)(nil),         // 53: hawser.v1.RetentionPolicy
+	(*SetRetentionRequest)(nil),     // 54: hawser.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),    // 55: hawser.v1.SetRetentionResponse
+	(*RetentionRequest)(nil),        // 56: hawser.v1.RetentionRequest
+	(*RetentionResponse)(nil),       // 57: hawser.v1.RetentionResponse
+	(*ResumeRetentionRequest)(nil),  // 58: hawser.v1.ResumeRetentionRequest
+	(*ResumeRetentionResponse)(nil), // 59: hawser.v1.ResumeRetentionResponse
+	nil,                             // 60: hawser.v1.SaveRequest.LabelsEntry
+	nil,                             // 61: hawser.v1.Emission.LabelsEntry
+	nil,                             // 62: hawser.v1.VersionsRequest.LabelsEntry
+	(*Agent)(nil),                   // 63: hawser.v1.Agent
+	(*RequestID)(nil),               // 64: hawser.v1.RequestID
+	(*Payload)(nil),                 // 65: hawser.v1.Payload
+	(*VersionRef)(nil),              // 66: hawser.v1.VersionRef
+	(*EffectEnd)(nil),               // 67: hawser.v1.EffectEnd
+	(*Header)(nil),                  // 68: hawser.v1.Header
+	(*Version)(nil),                 // 69: hawser.v1.Version
+	(*Chain)(nil),                   // 70: hawser.v1.Chain
+	(*Base)(nil),                    // 71: hawser.v1.Base
+	(*Message)(nil),                 // 72: hawser.v1.Message
+	(*Effect)(nil),                  // 73: hawser.v1.Effect
+	(*AgentInfo)(nil),               // 74: hawser.v1.AgentInfo
+	(*timestamppb.Timestamp)(nil),   // 75: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 76: google.protobuf.Duration
 }
 var file_hawser_v1_state_proto_depIdxs = []int32{
-	60,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
-	61,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
-	62,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
-	57,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
-	63,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
-	5,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
-	4,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
-	64,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
-	60,  // 8: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
-	58,  // 9: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
-	3,   // 10: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
-	7,   // 11: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
-	65,  // 12: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
-	66,  // 13: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
-	67,  // 14: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
-	3,   // 15: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
-	65,  // 16: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
-	8,   // 17: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
-	0,   // 18: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
-	60,  // 19: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 20: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
-	68,  // 21: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
-	65,  // 22: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
-	66,  // 23: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
-	62,  // 24: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
-	62,  // 25: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
-	67,  // 26: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
-	69,  // 27: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
-	70,  // 28: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
-	11,  // 29: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 30: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
-	71,  // 31: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
-	11,  // 32: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	60,  // 33: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
-	72,  // 34: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
-	65,  // 35: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
-	17,  // 36: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
-	11,  // 37: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
-	21,  // 38: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
-	72,  // 39: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
-	65,  // 40: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
-	20,  // 41: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
-	60,  // 42: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 43: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 44: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
-	65,  // 45: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
-	66,  // 46: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
-	60,  // 47: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
-	11,  // 48: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 49: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
-	60,  // 50: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 51: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 52: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
-	71,  // 53: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
-	66,  // 54: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
-	60,  // 55: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
-	61,  // 56: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
-	60,  // 57: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
-	65,  // 58: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
-	66,  // 59: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
-	65,  // 60: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
-	60,  // 61: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
-	61,  // 62: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
-	1,   // 63: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
-	65,  // 64: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
-	2,   // 65: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
-	66,  // 66: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
-	60,  // 67: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
-	61,  // 68: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
-	65,  // 69: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
-	66,  // 70: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
-	60,  // 71: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
-	61,  // 72: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
-	60,  // 73: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
-	65,  // 74: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
-	66,  // 75: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
-	60,  // 76: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
-	65,  // 77: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
-	66,  // 78: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
-	60,  // 79: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
-	65,  // 80: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
-	60,  // 81: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 82: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 83: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
-	45,  // 84: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
-	60,  // 85: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
-	63,  // 86: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
-	11,  // 87: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 88: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
-	60,  // 89: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
-	48,  // 90: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
-	73,  // 91: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
-	73,  // 92: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
-	73,  // 93: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
-	49,  // 94: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
-	49,  // 95: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
-	65,  // 96: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
-	72,  // 97: hawser.v1.SetRetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
-	11,  // 98: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
-	65,  // 99: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
-	50,  // 100: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
-	49,  // 101: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
-	50,  // 102: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
-	72,  // 103: hawser.v1.RetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
-	65,  // 104: hawser.v1.ResumeRetentionResponse.header:type_name -> hawser.v1.Header
-	3,   // 105: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
-	6,   // 106: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
-	9,   // 107: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
-	12,  // 108: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
-	14,  // 109: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
-	19,  // 110: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
-	23,  // 111: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
-	25,  // 112: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
-	27,  // 113: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
-	29,  // 114: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
-	30,  // 115: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
-	16,  // 116: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
-	33,  // 117: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
-	35,  // 118: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
-	37,  // 119: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
-	39,  // 120: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
-	41,  // 121: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
-	43,  // 122: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
-	46,  // 123: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
-	51,  // 124: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
-	53,  // 125: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
-	55,  // 126: hawser.v1.State.ResumeRetention:input_type -> hawser.v1.ResumeRetentionRequest
-	8,   // 127: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
-	8,   // 128: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
-	10,  // 129: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
-	13,  // 130: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
-	15,  // 131: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
-	22,  // 132: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
-	24,  // 133: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
-	26,  // 134: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
-	28,  // 135: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
-	32,  // 136: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
-	31,  // 137: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
-	18,  // 138: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
-	34,  // 139: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
-	36,  // 140: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
-	38,  // 141: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
-	40,  // 142: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
-	42,  // 143: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
-	44,  // 144: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
-	47,  // 145: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
-	52,  // 146: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
-	54,  // 147: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
-	56,  // 148: hawser.v1.State.ResumeRetention:output_type -> hawser.v1.ResumeRetentionResponse
-	127, // [127:149] is the sub-list for method output_type
-	105, // [105:127] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	63,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
+	64,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
+	65,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
+	60,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
+	66,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
+	6,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
+	5,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
+	67,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
+	4,   // 8: hawser.v1.SaveRequest.tags:type_name -> hawser.v1.Tags
+	63,  // 9: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
+	61,  // 10: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
+	3,   // 11: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
+	8,   // 12: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
+	68,  // 13: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
+	69,  // 14: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
+	70,  // 15: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
+	3,   // 16: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
+	68,  // 17: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
+	9,   // 18: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
+	0,   // 19: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
+	63,  // 20: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
+	12,  // 21: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
+	71,  // 22: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
+	68,  // 23: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
+	69,  // 24: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
+	65,  // 25: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
+	65,  // 26: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
+	70,  // 27: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
+	72,  // 28: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
+	73,  // 29: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
+	12,  // 30: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 31: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
+	74,  // 32: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	12,  // 33: hawser.v1.FindAgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 34: hawser.v1.FindAgentsResponse.header:type_name -> hawser.v1.Header
+	74,  // 35: hawser.v1.FindAgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	20,  // 36: hawser.v1.FindAgentsResponse.deleted:type_name -> hawser.v1.DeletedAgent
+	12,  // 37: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 38: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
+	75,  // 39: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
+	68,  // 40: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
+	20,  // 41: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
+	12,  // 42: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
+	24,  // 43: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
+	75,  // 44: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
+	68,  // 45: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
+	23,  // 46: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
+	63,  // 47: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
+	12,  // 48: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
+	62,  // 49: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
+	68,  // 50: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
+	69,  // 51: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
+	63,  // 52: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
+	12,  // 53: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 54: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
+	63,  // 55: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
+	12,  // 56: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 57: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
+	74,  // 58: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
+	69,  // 59: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
+	63,  // 60: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
+	64,  // 61: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
+	63,  // 62: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
+	68,  // 63: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
+	69,  // 64: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
+	68,  // 65: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
+	63,  // 66: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
+	64,  // 67: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
+	1,   // 68: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
+	68,  // 69: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
+	2,   // 70: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
+	69,  // 71: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
+	63,  // 72: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
+	64,  // 73: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
+	68,  // 74: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
+	69,  // 75: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
+	63,  // 76: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
+	64,  // 77: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
+	63,  // 78: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
+	68,  // 79: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
+	69,  // 80: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
+	63,  // 81: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
+	68,  // 82: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
+	69,  // 83: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
+	63,  // 84: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
+	68,  // 85: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
+	63,  // 86: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
+	12,  // 87: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 88: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
+	48,  // 89: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
+	63,  // 90: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
+	66,  // 91: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
+	12,  // 92: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 93: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
+	63,  // 94: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
+	51,  // 95: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
+	76,  // 96: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
+	76,  // 97: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
+	76,  // 98: hawser.v1.RetentionRules.expire_finished_after:type_name -> google.protobuf.Duration
+	52,  // 99: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
+	52,  // 100: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
+	68,  // 101: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
+	75,  // 102: hawser.v1.SetRetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	12,  // 103: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
+	68,  // 104: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
+	53,  // 105: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
+	52,  // 106: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
+	53,  // 107: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
+	75,  // 108: hawser.v1.RetentionResponse.paused_until:type_name -> google.protobuf.Timestamp
+	68,  // 109: hawser.v1.ResumeRetentionResponse.header:type_name -> hawser.v1.Header
+	3,   // 110: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
+	7,   // 111: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
+	10,  // 112: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
+	13,  // 113: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
+	15,  // 114: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
+	17,  // 115: hawser.v1.State.FindAgents:input_type -> hawser.v1.FindAgentsRequest
+	22,  // 116: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
+	26,  // 117: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
+	28,  // 118: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
+	30,  // 119: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
+	32,  // 120: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
+	33,  // 121: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
+	19,  // 122: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
+	36,  // 123: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
+	38,  // 124: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
+	40,  // 125: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
+	42,  // 126: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
+	44,  // 127: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
+	46,  // 128: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
+	49,  // 129: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
+	54,  // 130: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
+	56,  // 131: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
+	58,  // 132: hawser.v1.State.ResumeRetention:input_type -> hawser.v1.ResumeRetentionRequest
+	9,   // 133: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
+	9,   // 134: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
+	11,  // 135: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
+	14,  // 136: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
+	16,  // 137: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
+	18,  // 138: hawser.v1.State.FindAgents:output_type -> hawser.v1.FindAgentsResponse
+	25,  // 139: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
+	27,  // 140: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
+	29,  // 141: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
+	31,  // 142: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
+	35,  // 143: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
+	34,  // 144: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
+	21,  // 145: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
+	37,  // 146: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
+	39,  // 147: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
+	41,  // 148: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
+	43,  // 149: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
+	45,  // 150: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
+	47,  // 151: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
+	50,  // 152: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
+	55,  // 153: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
+	57,  // 154: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
+	59,  // 155: hawser.v1.State.ResumeRetention:output_type -> hawser.v1.ResumeRetentionResponse
+	133, // [133:156] is the sub-list for method output_type
+	110, // [110:133] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_state_proto_init() }
@@ -4561,20 +4826,21 @@ func file_hawser_v1_state_proto_init() {
 	}
 	file_hawser_v1_types_proto_init()
 	file_hawser_v1_state_proto_msgTypes[0].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[3].OneofWrappers = []any{
+	file_hawser_v1_state_proto_msgTypes[1].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[4].OneofWrappers = []any{
 		(*SavePartsRequest_Save)(nil),
 		(*SavePartsRequest_Part)(nil),
 		(*SavePartsRequest_End)(nil),
 	}
-	file_hawser_v1_state_proto_msgTypes[30].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[32].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[33].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_state_proto_rawDesc), len(file_hawser_v1_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   57,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

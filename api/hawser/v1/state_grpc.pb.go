@@ -27,6 +27,7 @@ const (
 	State_SaveAll_FullMethodName         = "/hawser.v1.State/SaveAll"
 	State_Restore_FullMethodName         = "/hawser.v1.State/Restore"
 	State_Agents_FullMethodName          = "/hawser.v1.State/Agents"
+	State_FindAgents_FullMethodName      = "/hawser.v1.State/FindAgents"
 	State_Namespaces_FullMethodName      = "/hawser.v1.State/Namespaces"
 	State_Versions_FullMethodName        = "/hawser.v1.State/Versions"
 	State_Heads_FullMethodName           = "/hawser.v1.State/Heads"
@@ -63,6 +64,9 @@ type StateClient interface {
 	Restore(ctx context.Context, in *RestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RestoreResponse], error)
 	// Agents lists agents by name.
 	Agents(ctx context.Context, in *AgentsRequest, opts ...grpc.CallOption) (*AgentsResponse, error)
+	// FindAgents lists the agents that have the given tags, highest order first. It requires feature
+	// level 5.
+	FindAgents(ctx context.Context, in *FindAgentsRequest, opts ...grpc.CallOption) (*FindAgentsResponse, error)
 	// Namespaces lists the namespaces that have agents, by name.
 	Namespaces(ctx context.Context, in *NamespacesRequest, opts ...grpc.CallOption) (*NamespacesResponse, error)
 	// Versions lists the versions of an agent, newest first.
@@ -170,6 +174,16 @@ func (c *stateClient) Agents(ctx context.Context, in *AgentsRequest, opts ...grp
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AgentsResponse)
 	err := c.cc.Invoke(ctx, State_Agents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *stateClient) FindAgents(ctx context.Context, in *FindAgentsRequest, opts ...grpc.CallOption) (*FindAgentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindAgentsResponse)
+	err := c.cc.Invoke(ctx, State_FindAgents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -372,6 +386,9 @@ type StateServer interface {
 	Restore(*RestoreRequest, grpc.ServerStreamingServer[RestoreResponse]) error
 	// Agents lists agents by name.
 	Agents(context.Context, *AgentsRequest) (*AgentsResponse, error)
+	// FindAgents lists the agents that have the given tags, highest order first. It requires feature
+	// level 5.
+	FindAgents(context.Context, *FindAgentsRequest) (*FindAgentsResponse, error)
 	// Namespaces lists the namespaces that have agents, by name.
 	Namespaces(context.Context, *NamespacesRequest) (*NamespacesResponse, error)
 	// Versions lists the versions of an agent, newest first.
@@ -437,6 +454,9 @@ func (UnimplementedStateServer) Restore(*RestoreRequest, grpc.ServerStreamingSer
 }
 func (UnimplementedStateServer) Agents(context.Context, *AgentsRequest) (*AgentsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Agents not implemented")
+}
+func (UnimplementedStateServer) FindAgents(context.Context, *FindAgentsRequest) (*FindAgentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindAgents not implemented")
 }
 func (UnimplementedStateServer) Namespaces(context.Context, *NamespacesRequest) (*NamespacesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Namespaces not implemented")
@@ -578,6 +598,24 @@ func _State_Agents_Handler(srv interface{}, ctx context.Context, dec func(interf
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(StateServer).Agents(ctx, req.(*AgentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _State_FindAgents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindAgentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StateServer).FindAgents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: State_FindAgents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StateServer).FindAgents(ctx, req.(*FindAgentsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -899,6 +937,10 @@ var State_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Agents",
 			Handler:    _State_Agents_Handler,
+		},
+		{
+			MethodName: "FindAgents",
+			Handler:    _State_FindAgents_Handler,
 		},
 		{
 			MethodName: "Namespaces",

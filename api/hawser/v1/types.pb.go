@@ -919,6 +919,9 @@ type Version struct {
 	Txn string `protobuf:"bytes,17,opt,name=txn,proto3" json:"txn,omitempty"`
 	// Set if the save that created this version consumed or sent messages.
 	MovedMessages bool `protobuf:"varint,25,opt,name=moved_messages,json=movedMessages,proto3" json:"moved_messages,omitempty"`
+	// The agent's tags as of this version, sorted, and the order that was saved with them, or 0.
+	Tags          []string `protobuf:"bytes,26,rep,name=tags,proto3" json:"tags,omitempty"`
+	Order         uint64   `protobuf:"varint,27,opt,name=order,proto3" json:"order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1084,6 +1087,20 @@ func (x *Version) GetMovedMessages() bool {
 		return x.MovedMessages
 	}
 	return false
+}
+
+func (x *Version) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Version) GetOrder() uint64 {
+	if x != nil {
+		return x.Order
+	}
+	return 0
 }
 
 // AgentInfo describes one agent.
@@ -1726,7 +1743,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd4\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x05\n" +
 	"\aVersion\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
@@ -1749,7 +1766,9 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\fderived_from\x18\x10 \x03(\v2\x15.hawser.v1.VersionRefR\vderivedFrom\x12-\n" +
 	"\x06origin\x18\x12 \x01(\v2\x15.hawser.v1.VersionRefR\x06origin\x12\x10\n" +
 	"\x03txn\x18\x11 \x01(\tR\x03txn\x12%\n" +
-	"\x0emoved_messages\x18\x19 \x01(\bR\rmovedMessages\x1a9\n" +
+	"\x0emoved_messages\x18\x19 \x01(\bR\rmovedMessages\x12\x12\n" +
+	"\x04tags\x18\x1a \x03(\tR\x04tags\x12\x14\n" +
+	"\x05order\x18\x1b \x01(\x04R\x05order\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x13\x10\x19\"\xc3\x02\n" +

@@ -198,6 +198,7 @@ export interface Version {
   epoch: number;
   instance: string;
   labels: Record<string, string>;
+  tags?: string[];
   content_type: string;
   schema: string;
   created_at: string;

@@ -70,18 +70,18 @@ export function Elapsed({ since }: { since: string }) {
   );
 }
 
-/** A search field that sets the query parameter "find", along with the changes in `also`. */
-export function Find({ also = {} }: { also?: Query }) {
+/** A search field that sets the query parameter `name`, along with the changes in `also`. */
+export function Find({ name = "find", label = "Find", also = {} }: { name?: string; label?: string; also?: Query }) {
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useEffect(() => () => clearTimeout(timer.current), []);
   const find = (event: { currentTarget: HTMLInputElement }) => {
     const { value } = event.currentTarget;
     clearTimeout(timer.current);
-    timer.current = setTimeout(() => go(change(here(), { find: value, ...also }), true), 250);
+    timer.current = setTimeout(() => go(change(here(), { [name]: value, ...also }), true), 250);
   };
   return (
     <label>
-      Find <input type="search" defaultValue={here().query.find ?? ""} onInput={find} autocomplete="off" spellcheck={false} />
+      {label} <input type="search" defaultValue={here().query[name] ?? ""} onInput={find} autocomplete="off" spellcheck={false} />
     </label>
   );
 }

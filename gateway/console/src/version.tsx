@@ -177,8 +177,16 @@ function Facts({ version }: { version: Version }) {
           </>
         )}
       </p>
-      {labels.length > 0 && (
+      {(labels.length > 0 || version.tags) && (
         <ul class="labels">
+          {version.tags?.map((tag) => (
+            <li key={`\n${tag}`}>
+              tag{" "}
+              <a href={href("agents", "", { tag })}>
+                <Name>{tag}</Name>
+              </a>
+            </li>
+          ))}
           {labels.map(([name, value]) => (
             <li key={name}>
               <Name>{name}</Name> <Name>{value}</Name>

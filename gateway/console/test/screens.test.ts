@@ -56,6 +56,27 @@ test("hostile agents stay text", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: a tag is text, its link lists only the agents with that tag, and an invalid tag shows the reason.
+test("agents are found by tag", async () => {
+  const tag = `a,b&c=${markup}`;
+  const headers = { "Hawser-Tag": encodeURIComponent(tag) };
+  assert.ok((await fetch(`${hawser.url}/v1/state/marked/yes`, { method: "PUT", headers, body: "1" })).ok);
+  await hawser.agent("marked/no").save(1);
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/marked/yes");
+  await page.getByRole("link", { name: tag }).click();
+  const row = page.getByRole("row", { name: "marked/yes" });
+  await row.waitFor();
+  await hawser.agent("marked/later").save(1);
+  assert.ok((await fetch(`${hawser.url}/v1/state/marked/yes`, { method: "PUT", body: "2" })).ok);
+  await row.getByText("#2").waitFor();
+  assert.equal(await page.getByRole("row", { name: "marked/" }).count(), 1);
+  await page.getByRole("searchbox", { name: "Tag" }).fill("other");
+  await page.getByText("No matching agent has the tag").waitFor();
+  assert.deepEqual(faults, []);
+  await page.getByRole("searchbox", { name: "Tag" }).fill("x".repeat(118));
+  await page.getByText("the limit is 117").waitFor();
+});
+
 // Claim: the list of agents shows new saves without a reload, and its search matches substrings of
 // names.
 test("the list of agents is live", async () => {

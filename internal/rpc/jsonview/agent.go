@@ -64,6 +64,8 @@ type Version struct {
 	Pinned      bool              `json:"pinned"`
 	Txn         string            `json:"txn,omitempty" doc:"the transaction that created the version"`
 	Moved       bool              `json:"moved_messages,omitempty" doc:"whether the save consumed or sent messages"`
+	Tags        []string          `json:"tags,omitempty" doc:"the agent's tags as of this version, sorted"`
+	Order       uint64            `json:"order,omitempty" doc:"the order that was saved with the tags"`
 }
 
 // OfVersion returns the JSON form of a version.
@@ -73,6 +75,7 @@ func OfVersion(v hawser.Version) Version {
 		SHA256: v.SHA256.String(), Parent: v.Parent, Epoch: v.Epoch, Instance: v.Instance, Labels: labelsOf(v.Labels),
 		ContentType: v.ContentType, Schema: v.Schema, CreatedAt: v.CreatedAt.UTC(), Revision: uint64(v.Revision), State: v.State.String(),
 		Origin: optionalRef(v.Origin), DerivedFrom: All(v.DerivedFrom, ofRef), Pinned: v.Pinned, Txn: v.Txn, Moved: v.MovedMessages,
+		Tags: v.Tags, Order: v.Order,
 	}
 }
 

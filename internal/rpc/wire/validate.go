@@ -33,7 +33,7 @@ func CheckSave(agent hawser.AgentID, r *hawserv1.SaveRequest) error {
 			return invalid("the %s %s", f.name, why)
 		}
 	}
-	if why := labelsProblem(r.GetLabels()); why != "" {
+	if why := labelsProblem(SaveLabels(r)); why != "" {
 		return invalid("%s", why)
 	}
 	if n := len(r.GetDerivedFrom()); n > hawser.MaxDerivedFrom {

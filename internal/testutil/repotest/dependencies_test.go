@@ -50,6 +50,7 @@ var arrows = []struct {
 	{name: "fsm/twophase", forbidden: above("fsm/twophase")},
 	{name: "fsm/history", forbidden: above("fsm/history")},
 	{name: "fsm/alert", forbidden: above("fsm/alert")},
+	{name: "fsm/tag", forbidden: above("fsm/tag")},
 	{name: "fsm/stream", forbidden: above("fsm/stream")},
 	{name: "fsm/queue", forbidden: above("fsm/queue", "fsm/effect")},
 	{name: "fsm/effect", forbidden: above("fsm/effect", "fsm/inbox")},
@@ -78,7 +79,7 @@ var arrows = []struct {
 
 // machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
 var machine = []string{
-	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
+	"fsm/cut", "fsm/twophase", "fsm/history", "fsm/tag", "fsm/alert", "fsm/stream", "fsm/queue", "fsm/effect", "fsm/inbox",
 	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/audit", "fsm/table",
 }
 

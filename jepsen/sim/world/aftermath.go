@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,12 +16,14 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
 // These are the names of the checks of a restored cluster's first minutes.
 const (
 	retentionVerdict = "retention waits after a restore"
 	limitsVerdict    = "limits hold across a restore"
+	tagsVerdict      = "tags survive a restore"
 	streamsVerdict   = "streams show a restore's gap"
 )
 
@@ -109,12 +112,29 @@ func (w *world) checkAftermath(ctx context.Context) error {
 	if err := retry(ctx, func(ctx context.Context) error { return errors.Join(r.setRetention(ctx, ""), r.save(ctx, "switched")) }); err != nil {
 		return &runner.BehaviorError{What: "a client of the lost cluster does not switch", Err: err}
 	}
-	if err := errors.Join(w.checkLimits(ctx, r), w.checkStream(ctx, r, w.backups.interrupted)); err != nil {
+	if err := errors.Join(w.checkLimits(ctx, r), w.checkStream(ctx, r, w.backups.interrupted), w.checkTags(ctx, r)); err != nil {
 		return err
 	}
 	w.backups.expectKept(w)
 	_, err := r.conn.ResumeRetention(ctx)
 	return err
+}
+
+// checkTags compares each query over the resident's restored agents with a filtered list.
+func (w *world) checkTags(ctx context.Context, r *resident) error {
+	for _, tags := range workload.TagQueries {
+		var found, want []string
+		if err := retry(ctx, func(ctx context.Context) (err error) {
+			found, want, err = workload.QueryAndList(ctx, r.conn, "", tags)
+			return err
+		}); err != nil {
+			return &runner.BehaviorError{What: tagsVerdict, Err: err}
+		}
+		if w.count(tagsVerdict); !slices.Equal(found, want) {
+			w.report(tagsVerdict, fmt.Errorf("the query %q found %q, but a list has %q", tags, found, want))
+		}
+	}
+	return nil
 }
 
 // checkLimits lets a new worker ask for jobs. It must get the job without a limit, and no other.

@@ -108,7 +108,8 @@ func (r *resident) state(name string) []byte {
 }
 
 func (r *resident) save(ctx context.Context, name string) error {
-	_, err := r.conn.Agent(name).Save(ctx, r.state(name), client.Overwrite(), client.Label("step", r.newName("")))
+	tags := client.Tags(workload.RandomTags(r.rng)...)
+	_, err := r.conn.Agent(name).Save(ctx, r.state(name), client.Overwrite(), client.Label("step", r.newName("")), tags)
 	return err
 }
 

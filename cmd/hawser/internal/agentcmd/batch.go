@@ -20,13 +20,14 @@ import (
 // batchConcurrency is the number of agents that a command with --prefix changes concurrently.
 const batchConcurrency = 32
 
-// prefixFlags returns the flags of a command that takes either an agent or --prefix.
-func prefixFlags(force string) []cli.Flag {
+// prefixFlags returns the flags of a command that takes either an agent or --prefix. selectors
+// names the flags that select several agents.
+func prefixFlags(selectors, force string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: cmdutil.FlagPrefix, Usage: "instead of AGENT, select all agents whose names start with the whole segments of `PREFIX`"},
-		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with --prefix: list the selected agents without changing them"},
-		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with --prefix: skip the confirmation prompt"},
-		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "with --prefix: " + force},
+		&cli.BoolFlag{Name: cmdutil.FlagDryRun, Usage: "with " + selectors + ": list the selected agents without changing them"},
+		&cli.BoolFlag{Name: cmdutil.FlagYes, Usage: "with " + selectors + ": skip the confirmation prompt"},
+		&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "with " + selectors + ": " + force},
 	}
 }
 
@@ -35,12 +36,14 @@ func prefixFlags(force string) []cli.Flag {
 func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
 	other, needs := []string{cmdutil.FlagDryRun, cmdutil.FlagYes, cmdutil.FlagForce}, "--"+cmdutil.FlagPrefix
 	switch {
-	case !c.IsSet(cmdutil.FlagPrefix) && c.NArg() == 0:
+	case !isBatch(c) && c.NArg() == 0:
 		return cmdutil.UsageErrorf("AGENT is missing")
-	case !c.IsSet(cmdutil.FlagPrefix):
+	case !isBatch(c):
+	case c.NArg() > 0 && c.IsSet(cmdutil.FlagTag):
+		return cmdutil.UsageErrorf("AGENT and --%s are mutually exclusive", cmdutil.FlagTag)
 	case c.NArg() > 0:
 		return cmdutil.UsageErrorf("AGENT and --%s are mutually exclusive", cmdutil.FlagPrefix)
-	case c.String(cmdutil.FlagPrefix) == "":
+	case c.IsSet(cmdutil.FlagPrefix) && c.String(cmdutil.FlagPrefix) == "":
 		return cmdutil.UsageErrorf("--%s is empty, which would select every agent of the namespace", cmdutil.FlagPrefix)
 	default:
 		other, needs = singleAgentFlags, "AGENT"
@@ -53,7 +56,10 @@ func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
 	return nil
 }
 
-// batch is a change to all agents below a prefix.
+// isBatch reports whether the flags select several agents.
+func isBatch(c *cli.Context) bool { return c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag) }
+
+// batch is a change to all agents that --prefix and --tag select.
 type batch struct {
 	// verb is the name of the change, such as "delete", and done is its past tense. The
 	// confirmation prompt ends with the text in warning.
@@ -124,6 +130,15 @@ func prefixKey(c *cli.Context) string {
 	return c.String(cmdutil.FlagNamespace) + "/" + c.String(cmdutil.FlagPrefix)
 }
 
+// selection describes which agents the flags select.
+func selection(c *cli.Context) string {
+	text := "below " + cmdutil.Escape(prefixKey(c))
+	if c.IsSet(cmdutil.FlagTag) {
+		text = "tagged " + cmdutil.FormatTags(c.StringSlice(cmdutil.FlagTag)) + " " + text
+	}
+	return text
+}
+
 // filter returns the skipped items if skipped is true, and the other items otherwise.
 func (b batch) filter(skipped bool) []batchItem {
 	return slices.DeleteFunc(slices.Clone(b.items), func(item batchItem) bool { return (item.LeftOut != "") != skipped })
@@ -140,7 +155,7 @@ func (b batch) summary(c *cli.Context) string {
 			deleted = append(deleted, item.DeletedAt)
 		}
 	}
-	text := fmt.Sprintf("%s below %s, with %s (%s)", cmdutil.Plural(len(chosen), "agent"), cmdutil.Escape(prefixKey(c)), cmdutil.Plural(sum.Versions, "version"), cmdutil.FormatBytes(sum.StoredSize))
+	text := fmt.Sprintf("%s %s, with %s (%s)", cmdutil.Plural(len(chosen), "agent"), selection(c), cmdutil.Plural(sum.Versions, "version"), cmdutil.FormatBytes(sum.StoredSize))
 	if len(deleted) > 0 {
 		text += fmt.Sprintf("; %d deleted from %s to %s", len(deleted), slices.Min(deleted), slices.Max(deleted))
 	}
@@ -202,9 +217,10 @@ func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 		return env.WriteJSON(struct {
 			Namespace string      `json:"namespace"`
 			Prefix    string      `json:"prefix"`
+			Tags      []string    `json:"tags,omitempty"`
 			DryRun    bool        `json:"dry_run"`
 			Agents    []batchItem `json:"agents"`
-		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...)})
+		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.StringSlice(cmdutil.FlagTag), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...)})
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
 		t := cmdutil.NewTable("AGENT", "VERSIONS", "STORED", "DELETED", "LEFT OUT")
@@ -221,5 +237,5 @@ func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 	if len(left) > cmdutil.MaxNamesShown {
 		cmdutil.Notef(env.Stderr, "hawser: skipped %d more (-o json lists all)\n", len(left)-cmdutil.MaxNamesShown)
 	}
-	return env.Printf("%s %s below %s\n", b.done, cmdutil.Plural(changed, "agent"), cmdutil.Escape(prefixKey(c)))
+	return env.Printf("%s %s %s\n", b.done, cmdutil.Plural(changed, "agent"), selection(c))
 }

@@ -44,20 +44,25 @@ add --force, it skips agents that have an owner or were saved after being listed
 the skipped agents and exits with code 4, or with 1 if you lack the role for any of them.
 To resume after an interruption, repeat the command.
 
+--tag selects agents in the same way, alone or within --prefix. With --purge it also finds
+deleted agents. It always skips a name that an agent without the tag uses.
+
 Examples:
    hawser agent delete researcher-7
    hawser agent delete researcher-8 --expect-version 1
-   hawser agent delete --prefix crew --dry-run`,
+   hawser agent delete --prefix crew --dry-run
+   hawser agent delete --tag user=anna --purge --dry-run`,
 		Flags: append([]cli.Flag{
 			&cli.Uint64Flag{Name: cmdutil.FlagExpectVersion, Usage: "delete only if the head is version `N`", DefaultText: "the head when the command starts"},
 			&cli.BoolFlag{Name: flagPurge, Usage: "delete permanently, so that the agent cannot be undeleted"},
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the delete that printed this request `ID`, with the same arguments"},
-		}, prefixFlags("also delete agents that have an owner or were saved after being listed")...),
+			cmdutil.TagFlag("instead of AGENT, select the agents that have `TAG`"),
+		}, prefixFlags("--prefix or --tag", "also delete agents that have an owner or were saved after being listed")...),
 		Action: func(c *cli.Context) error {
 			if err := checkPrefixFlags(c, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
 				return err
 			}
-			if c.IsSet(cmdutil.FlagPrefix) {
+			if isBatch(c) {
 				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return deleteBatch(env, c, conn, call) })
 			}
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
@@ -98,13 +103,13 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 	}{agent.ID().Namespace, agent.ID().Name, true}, "deleted %s\n", cmdutil.Escape(agent.ID().String()))
 }
 
-// deleteBatch deletes the agents below --prefix. With --purge it includes deleted agents that can
-// still be undeleted.
+// deleteBatch deletes the agents that --prefix and --tag select. With --purge it includes deleted
+// agents that can still be undeleted.
 func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller) error {
 	b := batch{verb: "delete", done: "deleted", warning: `"hawser agent undelete" can restore them for 7 days, without their pending messages.`}
 	var options []client.DeleteOption
 	live := map[string]bool{}
-	for a, err := range conn.Agents(c.Context, c.String(cmdutil.FlagPrefix)) {
+	for a, err := range conn.Agents(c.Context, c.String(cmdutil.FlagPrefix), cmdutil.TagFilter(c)...) {
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
@@ -112,23 +117,33 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		if a.Owner != "" && !c.Bool(cmdutil.FlagForce) {
 			item.LeftOut = ownedBy(a.Owner).Error()
 		}
-		b.items, live[a.ID.Name] = append(b.items, item), true
+		if !live[a.ID.Name] { // a list by tag can repeat an agent whose order changes
+			b.items, live[a.ID.Name] = append(b.items, item), true
+		}
 	}
 	if c.Bool(flagPurge) {
 		b.verb, b.done, b.warning, options = "purge", "purged", "This cannot be undone.", append(options, client.Purge())
-		for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix)) {
+		for d, err := range conn.DeletedAgents(c.Context, c.String(cmdutil.FlagPrefix), cmdutil.TagFilter(c)...) {
 			if err != nil {
 				return cmdutil.Explain(err, cmdutil.Endpoints(c))
 			}
+			item := deletedItem(d)
+			if d.Recreated && c.IsSet(cmdutil.FlagTag) {
+				item.LeftOut = errUntagged.Error()
+			}
 			if !live[d.ID.Name] {
-				b.items = append(b.items, deletedItem(d))
+				b.items = append(b.items, item)
 			}
 		}
 	}
 	b.change = func(ctx context.Context, item batchItem) error {
 		return deleteItem(ctx, conn.Agent(item.Agent), item.head, c.Bool(cmdutil.FlagForce), options)
 	}
-	changed, err := executeBatch(env, c, call, b)
+	execute := executeBatch
+	if c.IsSet(cmdutil.FlagTag) {
+		execute = tagDeletion{conn: conn, options: options}.execute
+	}
+	changed, err := execute(env, c, call, b)
 	if changed > 0 && c.Bool(flagPurge) {
 		_ = call(func(ctx context.Context) error { printArchiveNotice(ctx, env, conn); return nil })
 	}
@@ -229,7 +244,7 @@ To resume after an interruption, repeat the command.
 Examples:
    hawser agent undelete researcher-7
    hawser agent undelete --prefix crew --dry-run`,
-		Flags: prefixFlags("also undelete agents whose names are in use by new agents"),
+		Flags: prefixFlags("--prefix", "also undelete agents whose names are in use by new agents"),
 		Action: func(c *cli.Context) error {
 			if err := checkPrefixFlags(c); err != nil {
 				return err

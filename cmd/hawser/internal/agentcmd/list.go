@@ -26,11 +26,12 @@ import (
 func ListCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the agents of a namespace", ArgsUsage: "[PREFIX]",
-		Description: "PREFIX matches whole name segments: \"crew\" lists crew and crew/a, not crewman.\n\n" +
-			"Examples:\n   hawser agent list\n   hawser agent list crew -o json\n   hawser agent list --sort size --limit 10",
+		Description: "PREFIX matches whole name segments: \"crew\" lists crew and crew/a, not crewman.\n" +
+			"With --tag and without --sort, the newest agent is first, unless its saves set an order.\n\n" +
+			"Examples:\n   hawser agent list\n   hawser agent list crew -o json\n   hawser agent list --tag user=anna\n   hawser agent list --sort size --limit 10",
 		Flags: []cli.Flag{cmdutil.LimitFlag(), &cli.BoolFlag{Name: cmdutil.FlagAllNamespaces, Usage: "list agents in all namespaces, not only in --namespace"}, &cli.StringFlag{
 			Name: flagSort, Value: "name", Usage: "sort by `ORDER`: name (ascending), or size (bytes stored), versions or saved (time), descending",
-		}},
+		}, cmdutil.TagFlag("list only agents that have `TAG`")},
 		Action: func(c *cli.Context) error {
 			if order := c.String(flagSort); agentOrders[order] == nil && order != "name" {
 				return cmdutil.UsageErrorf("--%s %q: must be name, size, versions or saved", flagSort, order)
@@ -60,10 +61,16 @@ func findAgents(ctx context.Context, c *cli.Context, conn *client.Client, limit 
 	if c.Bool(cmdutil.FlagAllNamespaces) {
 		agents = conn.AllAgents
 	}
-	if compare := agentOrders[c.String(flagSort)]; compare != nil {
-		return sortedHead(limit, agents(ctx, prefix), compare)
+	compare, filter := agentOrders[c.String(flagSort)], cmdutil.TagFilter(c)
+	if compare == nil && filter != nil && c.IsSet(flagSort) {
+		compare = func(a, b hawser.Agent) int {
+			return cmp.Or(cmp.Compare(a.ID.Namespace, b.ID.Namespace), cmp.Compare(a.ID.Name, b.ID.Name))
+		}
 	}
-	return agents(ctx, prefix, cmdutil.LimitPlusOne(limit))
+	if compare != nil {
+		return sortedHead(limit, agents(ctx, prefix, filter...), compare)
+	}
+	return agents(ctx, prefix, append(filter, cmdutil.LimitPlusOne(limit))...)
 }
 
 const flagSort = "sort"
@@ -148,7 +155,8 @@ func PrintAgent(env *cmdutil.Env, a hawser.Agent) error {
 		return cmdutil.WriteFields(env.Stdout, append(pairs, "state", "deleted")...)
 	}
 	return cmdutil.WriteFields(env.Stdout, append(pairs, "head size", strconv.FormatInt(v.Size, 10), "head sha256", v.SHA256.String(),
-		"head saved at", cmdutil.FormatTimestamp(v.CreatedAt), "head instance", v.Instance, "head labels", cmdutil.FormatLabels(v.Labels))...)
+		"head saved at", cmdutil.FormatTimestamp(v.CreatedAt), "head instance", v.Instance, "head labels", cmdutil.FormatLabels(v.Labels),
+		"tags", cmdutil.FormatTags(v.Tags), "order", cmdutil.FormatNonZero(v.Order))...)
 }
 
 // scalarFields returns the JSON keys and values of a struct, as pairs for [cmdutil.WriteFields]. It

@@ -318,6 +318,11 @@ func restoreOne(
 		return one, nil
 	}
 	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
+	if to.head == 0 && len(v.Tags) > 0 { // an existing agent keeps its tags, as in a rollback
+		if options = append(options, client.Tags(v.Tags...)); v.Order != 0 {
+			options = append(options, client.Order(v.Order))
+		}
+	}
 	if to.wasOwned || c.Bool(cmdutil.FlagForce) {
 		if err := checkOwner(c, conn, to); err != nil { // check again, because restoring the earlier agents may have taken minutes
 			return one, err

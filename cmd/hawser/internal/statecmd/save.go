@@ -46,6 +46,9 @@ Examples:
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the save that printed this request `ID`, with the same state and arguments"},
 			&cli.StringSliceFlag{Name: cmdutil.FlagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; can be repeated"},
 			cmdutil.EncodedLabelFlag(),
+			cmdutil.TagFlag("replace the agent's tags with `TAG`"),
+			&cli.Uint64Flag{Name: flagOrder, Usage: "with --tag: sort the agent by `N` in lists by tag", DefaultText: "its creation time in Unix microseconds"},
+			&cli.BoolFlag{Name: flagClearTags, Usage: "remove the agent's tags, which a save otherwise keeps"},
 			&cli.StringFlag{Name: "content-type", Usage: "record the content `TYPE` of the state"},
 			&cli.Uint64Flag{Name: cmdutil.FlagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.BoolFlag{Name: cmdutil.FlagForce, Usage: "end the agent's current claim, and save"},
@@ -147,7 +150,7 @@ func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) 
 	if err != nil {
 		return nil, err
 	}
-	options = append(options, client.Labels(labels))
+	options = append(append(options, client.Labels(labels)), tagOptions(c)...)
 	if numbers := c.Uint64Slice(flagConsume); len(numbers) > 0 {
 		options = append(options, client.Consume(numbers...))
 	}
@@ -159,4 +162,19 @@ func saveOptions(env *cmdutil.Env, c *cli.Context) ([]client.SaveOption, error) 
 		options = append(options, client.DerivedFrom(ref))
 	}
 	return append(options, client.ContentType(c.String("content-type")), client.Schema(c.String("schema")), client.ReadBase()), nil
+}
+
+const (
+	flagOrder     = "order"
+	flagClearTags = "clear-tags"
+)
+
+func tagOptions(c *cli.Context) (options []client.SaveOption) {
+	if c.IsSet(cmdutil.FlagTag) || c.Bool(flagClearTags) {
+		options = append(options, client.Tags(c.StringSlice(cmdutil.FlagTag)...))
+	}
+	if c.IsSet(flagOrder) {
+		options = append(options, client.Order(c.Uint64(flagOrder)))
+	}
+	return options
 }

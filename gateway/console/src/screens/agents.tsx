@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The list of all agents, by name.
+// The list of all agents, by name or by tag.
 
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Agent, fetchJSON, type HealthAnswer, type HealthState, isForbidden, path } from "../api";
@@ -45,7 +45,7 @@ export interface Row {
 
 /** The "Agents" screen. */
 export function Agents({ place }: { place: Place }) {
-  const { ns, find, sort } = place.query;
+  const { ns, find, sort, tag } = place.query;
   const status = statuses.find((known) => known === place.query.status);
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => summarize(ns, place.name, setPartial, signal), [], 5000);
@@ -82,6 +82,7 @@ export function Agents({ place }: { place: Place }) {
         <>
           <form class="filter" onSubmit={(event) => event.preventDefault()}>
             <Find also={{ sort: undefined }} />
+            <Find name="tag" label="Tag" also={{ sort: undefined }} />
             <label>
               Status{" "}
               <select
@@ -98,18 +99,20 @@ export function Agents({ place }: { place: Place }) {
               Order{" "}
               <select
                 value={sort ?? ""}
+                disabled={Boolean(tag)}
                 onChange={(event) => go(change(place, { sort: event.currentTarget.value, status: undefined }), true)}
               >
-                <option value="">by name</option>
+                <option value="">{tag ? "newest first" : "by name"}</option>
                 <option value="size">by size</option>
               </select>
             </label>
           </form>
-          {sort === "size" ? (
+          {sort === "size" && !tag ? (
             <Table rows={(sums?.largest ?? []).map(rowOf)} stored={stored} states={states} more={() => {}} />
           ) : (
             <List
-              key={`${status} ${find}`}
+              key={JSON.stringify([status, find, tag])}
+              tag={tag}
               namespace={ns}
               prefix={place.name}
               find={find}
@@ -222,6 +225,7 @@ interface ListProps {
   namespace: string | undefined;
   prefix: string;
   find: string | undefined;
+  tag: string | undefined;
   status: Status | undefined;
   states: Map<string, HealthState>;
   /** Called when the first agent appears in an empty list. */
@@ -235,8 +239,8 @@ interface Loading {
   end: AbortController;
 }
 
-/** The table sorted by name, without the subgraphs of threads. It loads pages on scrolling, and applies live events. */
-function List({ namespace, prefix, find, status, states, begun }: ListProps) {
+/** The table of agents, without the subgraphs of threads. It loads pages on scrolling, and applies live events. */
+function List({ namespace, prefix, find, tag, status, states, begun }: ListProps) {
   const [rows, setRows] = useState<readonly Row[]>([]);
   const [error, setError] = useState<Error>();
   const [isLoaded, setLoaded] = useState(false);
@@ -269,7 +273,7 @@ function List({ namespace, prefix, find, status, states, begun }: ListProps) {
     const now = loading.current;
     if (now.isBusy || now.next === undefined) return;
     now.isBusy = true;
-    const query = { namespace, prefix, contains: find, detail: true, limit: pageSize, page: now.next };
+    const query = { namespace, prefix, contains: find, tag, detail: true, limit: pageSize, page: now.next };
     try {
       const answer = await fetchJSON<{ agents: Listed[]; next: string }>("agents", { query, signal: now.end.signal });
       for (const agent of answer.agents) if (isThread(agent)) threads.add(agent.agent);
@@ -280,7 +284,9 @@ function List({ namespace, prefix, find, status, states, begun }: ListProps) {
         .filter((row) => !status || row.status);
       const hasMatch = found.some((row) => !status || row.status === status);
       const isFirst = now.next === "";
-      setRows((before) => (isFirst ? found : [...before, ...found]));
+      setRows((before) =>
+        isFirst ? found : [...before, ...found.filter(({ agent }) => !tag || before.every((row) => row.agent !== agent))],
+      );
       setError(undefined);
       now.next = answer.next || undefined;
       setLoaded(hasMatch || !answer.next);
@@ -300,10 +306,10 @@ function List({ namespace, prefix, find, status, states, begun }: ListProps) {
     { namespace, prefix, kinds },
     (events) => {
       if (rows.length === 0) begun();
-      const own = events.filter(({ name }) => !isSubgraph(name));
+      const known = new Set(rows.map(({ agent }) => agent));
+      const own = events.filter(({ name }) => !isSubgraph(name) && (!tag || known.has(name))); // events do not contain tags
       const after = update(rows, own, loading.current.next === undefined, find ?? "");
       const changed = new Set(own.map(({ name }) => name));
-      const known = new Set(rows.map(({ agent }) => agent));
       for (const row of after) if (changed.has(row.agent) && (row.status || !known.has(row.agent))) stale.add(row.agent);
       if (stale.size > 0) refresh.reload();
       setRows((before) => update(before, own, loading.current.next === undefined, find ?? ""));
@@ -315,14 +321,21 @@ function List({ namespace, prefix, find, status, states, begun }: ListProps) {
       {isLoaded && <Failure error={error} />}
       {(shown.length > 0 || !isLoaded) && <Table rows={shown} states={states} more={more} />}
       {!isLoaded && <Pending error={error} />}
-      {isLoaded && shown.length === 0 && <None namespace={namespace} prefix={prefix} find={find} status={status} />}
+      {isLoaded && shown.length === 0 && <None namespace={namespace} prefix={prefix} find={find} tag={tag} status={status} />}
     </>
   );
 }
 
 /** The placeholder for an empty table. */
-function None({ namespace, prefix, find, status }: Omit<ListProps, "states" | "begun">) {
+function None({ namespace, prefix, find, tag, status }: Omit<ListProps, "states" | "begun">) {
   if (status) return <p>No matching thread or run has the status “{status}”.</p>;
+  if (tag) {
+    return (
+      <p>
+        No matching agent has the tag <Name>{tag}</Name>.
+      </p>
+    );
+  }
   if (find) {
     return (
       <p>

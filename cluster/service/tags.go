@@ -1,0 +1,78 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/tag"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// FindAgents implements hawserv1.StateServer.
+func (s *Service) FindAgents(ctx context.Context, r *hawserv1.FindAgentsRequest) (*hawserv1.FindAgentsResponse, error) {
+	namespace, prefix, err := scopeOf(r.GetNamespace(), r.GetPrefix())
+	if err != nil {
+		return nil, err
+	}
+	tags, err := wire.QueryTags(r.GetTags())
+	if err != nil {
+		return nil, err
+	}
+	return query(ctx, s, r.GetRead(), func(q reader) (*hawserv1.FindAgentsResponse, error) {
+		if err := fsm.RequireLevel(table.Level5, q.State.Level); err != nil {
+			return nil, err
+		}
+		list := page{kind: pageTagged, generation: q.Info().Generation, scope: fmt.Sprintf("%q %q %q %t", namespace, prefix, tags, r.GetDeleted())}
+		from, err := list.parse(r.GetPageToken())
+		if err != nil {
+			return nil, err
+		}
+		search := tag.Query{Namespace: namespace, Prefixes: q.node.Access.Parts(ctx, namespace, prefix), Tags: tags, Deleted: r.GetDeleted(), From: from}
+		resp, left, bytes := &hawserv1.FindAgentsResponse{Header: q.header}, pageLimit(r.GetLimit()), 0
+		cursor, err := search.Find(q.Snap, func(name string) (bool, error) {
+			size, err := q.addFound(resp, hawser.AgentID{Namespace: namespace, Name: name}, search.Deleted)
+			left, bytes = left-1, bytes+size
+			return left > 0 && bytes < maxPageBytes, err
+		})
+		if cursor != "" {
+			resp.NextPageToken = list.token(cursor)
+		}
+		return resp, err
+	})
+}
+
+// addFound adds the description of a live or deleted agent to resp, and returns its size.
+func (q reader) addFound(resp *hawserv1.FindAgentsResponse, id hawser.AgentID, isDeleted bool) (size int, err error) {
+	if !isDeleted {
+		a, err := q.Agent(id)
+		m := wire.AgentInfoToProto(a)
+		resp.Agents = append(resp.Agents, m)
+		return proto.Size(m), err
+	}
+	found, err := q.DeletedAgents(id.Namespace, id.Name, "", 1)
+	if err != nil || len(found) == 0 || found[0].ID != id {
+		return 0, table.DamagedOr(err, "trash record", id, 0)
+	}
+	m := deletedToProto(found[0])
+	resp.Deleted = append(resp.Deleted, m)
+	return proto.Size(m), nil
+}
+
+// setSaveTags validates m, which may be nil, and copies it to command.
+func setSaveTags(command *history.Save, m *hawserv1.Tags) error {
+	tags, err := wire.SaveTags(command.Agent, m)
+	if m != nil {
+		command.Tags = &table.Tags{List: tags, Order: m.GetOrder()}
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package hawser
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Limits of tags.
+const (
+	// MaxTag is the maximum length of a tag in bytes.
+	MaxTag = 117
+	// MaxTags is the maximum number of tags on an agent.
+	MaxTags = 16
+	// MaxQueryTags is the maximum number of tags in a query.
+	MaxQueryTags = 4
+	// MaxOrder is the highest order of a tagged agent. Every JSON parser reads it exactly.
+	MaxOrder = 1<<53 - 1
+)
+
+// NewTag returns tag in Unicode normal form C, so that each tag has one spelling. It returns an
+// error that matches [ErrInvalid] unless the result is 1 to [MaxTag] bytes of UTF-8 without control
+// characters.
+func NewTag(tag string) (string, error) {
+	if len(tag) <= 4*MaxTag { // normalization cannot shorten a longer text to MaxTag
+		tag = norm.NFC.String(tag)
+	}
+	switch {
+	case tag == "":
+		return "", invalid("tag", tag, "is empty")
+	case len(tag) > MaxTag:
+		return "", invalid("tag", strings.ToValidUTF8(tag[:40], "?")+"...", fmt.Sprintf("has %d bytes, the limit is %d; use an id or a hash of the value", len(tag), MaxTag))
+	case !utf8.ValidString(tag):
+		return "", invalid("tag", tag, "is not UTF-8")
+	case strings.ContainsFunc(tag, unicode.IsControl):
+		return "", invalid("tag", tag, "contains a control character")
+	}
+	return tag, nil
+}
