@@ -10,6 +10,7 @@ import datetime
 import logging
 from collections.abc import Callable, Mapping
 
+from .._base.cron import Cron
 from .._base.errors import Conflict, HawserError, Invalid, NotFound
 from .._client.client import Hawser
 from .._store.agent import Agent
@@ -89,7 +90,7 @@ class Series:
         agent = hawser.agent(PREFIX + self.name)
         state = agent.load(default=None)
         if state is None:  # a new series begins with the coming period; the microseconds show that this is not a period
-            until = self._begin(max(self._first_after(now) - 1, 0)) if self._is_from_now else now
+            until = self._begin(self._newest(now)) if self._is_from_now else now
             self._save(agent, until.replace(microsecond=until.microsecond or 1), {})
             return now
         if not (isinstance(state, dict) and state.keys() == {"started_until"}):
@@ -122,9 +123,9 @@ class Series:
         if PENDING in labels:
             period = datetime.datetime.fromisoformat(labels[PENDING])
         else:
-            newest = self._first_after(self._waiting_since or now) - 1  # periods that began during a takeover were not missed
+            newest = self._newest(self._waiting_since or now)  # periods that began during a takeover were not missed
             if first < newest and not self._catch_up:
-                log.warning("series %r skipped %d periods in which no worker was running", self.name, newest - first)
+                log.warning("series %r skipped %s in which no worker was running", self.name, self._describe(first, newest))
                 first = newest
             period = self._begin(first)
             previous = datetime.datetime.fromisoformat(labels.get(LAST_RUN) or state["started_until"])
@@ -154,7 +155,7 @@ class Series:
 
     def _is_own_period(self, until: datetime.datetime, labels: Mapping[str, str]) -> bool:
         """Report whether the last period that was handled belongs to this schedule, or there was no period yet."""
-        length = str(self._length // SECOND)
+        length = str(self._length_of(until) // SECOND)
         return bool(until.microsecond) or (labels.get(PERIOD, length) == length and self.period_after(until - SECOND) == until)
 
     def _report_conflict(self, hawser: Hawser, period: datetime.datetime, rival: str) -> None:
@@ -179,18 +180,19 @@ class Series:
 
     def _next_period(self, until: datetime.datetime, labels: Mapping[str, str], now: datetime.datetime, *, is_foreign: bool) -> int:
         """Return the number of the first period that needs a run. ``until`` may be a period of another schedule."""
-        newest = max(self._first_after(now) - 1, 0)
+        newest = self._newest(now)
         if until > now + AHEAD:
             return newest
         first = self._first_after(until)
         if until.microsecond or is_foreign:  # there was no period yet, or it was not this workflow's
             return first
-        old_length = int(labels[PERIOD]) * SECOND if PERIOD in labels else self._length
-        if old_length > self._length:  # the last run covered a longer period, so the shorter periods in it were not missed
+        length = self._length_of(until)
+        old_length = int(labels[PERIOD]) * SECOND if PERIOD in labels else length
+        if old_length > length:  # the last run covered a longer period, so the shorter periods in it were not missed
             first = max(first, min(newest, self._first_after(until + old_length - SECOND)))
-        if first == 0 or self._begin(first - 1) != until:
-            while self._is_too_soon(until, self._begin(first), min(old_length, self._length)):
-                first += 1
+        if self.period_after(until - SECOND) != until:
+            while self._is_too_soon(until, self._begin(first), min(old_length, length)):
+                first = self._first_after(self._begin(first))
         return first
 
     def _is_too_soon(self, last: datetime.datetime, begin: datetime.datetime, length: datetime.timedelta) -> bool:
@@ -223,7 +225,8 @@ class Series:
 
     def _save(self, agent: Agent, until: datetime.datetime, labels: Mapping[str, str]) -> None:
         owner = {OWNER: self._workflow} if self._workflow else {}
-        agent.save({"started_until": until.isoformat()}, labels={PERIOD: str(self._length // SECOND), **labels, **owner})
+        length = str(self._length_of(until) // SECOND)
+        agent.save({"started_until": until.isoformat()}, labels={PERIOD: length, **labels, **owner})
 
     def _run_id(self, period: datetime.datetime) -> str:
         return f"{self.name}/{period:%Y-%m-%dT%H:%M:%SZ}"
@@ -237,3 +240,51 @@ class Series:
         while self._begin(number) <= moment:
             number += 1
         return number
+
+    def _newest(self, moment: datetime.datetime) -> int:
+        """Return the number of the period that contains a time, or else of the first period."""
+        return max(self._first_after(moment) - 1, 0)
+
+    def _length_of(self, moment: datetime.datetime) -> datetime.timedelta:
+        """Return the length of the period that contains a time."""
+        return self._length
+
+    def _describe(self, first: int, end: int) -> str:
+        return f"{end - first} periods"
+
+
+class CronSeries(Series):
+    """A series whose periods begin at the times of a cron expression. A period's number is its time in seconds since 1970."""
+
+    def __init__(
+        self,
+        name: str,
+        expression: str,
+        since: datetime.datetime | None,
+        catch_up: bool,
+        *,
+        workflow: str = "",
+        skip_if_running: bool = False,
+    ) -> None:
+        super().__init__(name, DAY, since, catch_up, workflow=workflow, skip_if_running=skip_if_running)  # days keep the zone
+        self._cron = Cron(expression, self._since.tzinfo)
+        # since=datetime.now(zone) gives only the zone. As a start, it would hide the periods that a restart has missed.
+        self._first = 0 if self._is_from_now else int(self._cron.after(self._since.astimezone(UTC) - SECOND).timestamp())
+        self._is_from_now = False
+
+    def _begin(self, number: int) -> datetime.datetime:
+        return EPOCH + number * SECOND
+
+    def _first_after(self, moment: datetime.datetime) -> int:
+        return max(int(self._cron.after(moment).timestamp()), self._first)
+
+    def _newest(self, moment: datetime.datetime) -> int:
+        return max(int(self._cron.latest(moment).timestamp()), self._first)
+
+    def _length_of(self, moment: datetime.datetime) -> datetime.timedelta:
+        begin, end, zone = self._cron.latest(moment), self._cron.after(moment), self._since.tzinfo
+        local = end.astimezone(zone) - begin.astimezone(zone)
+        return local if local and not local % DAY else end - begin
+
+    def _describe(self, first: int, end: int) -> str:
+        return f"the periods since {self._begin(first)}"

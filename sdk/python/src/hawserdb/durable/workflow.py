@@ -67,7 +67,7 @@ from .policy import PAUSE
 from .queued import ChildClaims, await_message
 from .resume import resume
 from .run import AsyncRun, Run
-from .series import EPOCH, Series
+from .series import EPOCH, CronSeries, Series
 from .stopped import Stopped
 from .wait import wait_for
 
@@ -226,7 +226,7 @@ class WorkflowFunction(Callee[P, R]):
     def every(
         self: WorkflowFunction[[datetime.datetime], Any],
         name: str,
-        period: datetime.timedelta,
+        period: datetime.timedelta | str,
         *,
         since: datetime.datetime | None = None,
         catch_up: bool = False,
@@ -239,18 +239,20 @@ class WorkflowFunction(Callee[P, R]):
 
         Args:
             name: Names the series. Its runs have ids such as ``NAME/2026-12-26T03:00:00Z``.
-            period: The length of a period, in whole seconds.
+            period: The length of a period, in whole seconds, or a cron expression with five fields, such as
+                ``"0 3 * * MON-FRI"``. An expression needs the extra ``cron``.
             since: The time from which periods count; by default midnight UTC of 1 January 1970. Periods
-                of whole days keep its local time.
+                of whole days keep its local time, and a cron expression uses its time zone.
             catch_up: Give a run to every period in which no worker ran. By default only the newest gets one.
             skip_if_running: Skip a period while the previous run of the series is active.
 
         Raises:
             TypeError: The workflow does not take one ``datetime``.
-            Invalid: The name is empty, the period is out of range, or ``since`` has no time zone.
+            Invalid: The name is empty, the period is invalid, or ``since`` has no time zone.
         """
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
-        self._series[name] = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
+        kind: Callable[..., Series] = CronSeries if isinstance(period, str) else Series
+        self._series[name] = kind(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
 
     @overload
     def run(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...

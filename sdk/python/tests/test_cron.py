@@ -1,0 +1,75 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Cron expressions, and the series that follow them."""
+
+import datetime
+import sys
+import zoneinfo
+
+import pytest
+from test_durable_series import NOON, started
+
+from hawserdb import Invalid, durable
+from hawserdb._base.cron import Cron
+from hawserdb.durable.series import DAY, SECOND, CronSeries, Series
+
+BERLIN = datetime.datetime(2020, 1, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))
+
+
+@pytest.mark.parametrize(
+    ("expression", "zone", "times"),
+    [
+        ("30 2 * * *", "Europe/Berlin", "03-27T01:30 03-28T01:00 03-29T00:30"),
+        ("30 2 * * *", "Europe/Berlin", "10-30T00:30 10-31T00:30 11-01T01:30"),
+        ("0,30 2,3 * * *", "Europe/Berlin", "03-27T02:30 03-28T01:00 03-28T01:30 03-29T00:00"),
+        ("30 * * * *", "Europe/Berlin", "03-27T23:30 03-28T00:30 03-28T01:30"),
+        ("30 * * * *", "Europe/Berlin", "10-30T23:30 10-31T00:30 10-31T01:30 10-31T02:30"),
+        ("0 0 * * *", "America/Havana", "03-13T05:00 03-14T05:00 03-15T04:00"),  # midnight is skipped
+        ("15 2 * * *", "Australia/Lord_Howe", "10-01T15:45 10-02T15:30 10-03T15:15"),  # by half an hour
+    ],
+)
+def test_all_moments_around_a_change_of_summer_time_agree_on_the_times(expression, zone, times):
+    cron = Cron(expression, zoneinfo.ZoneInfo(zone))
+    times = [datetime.datetime.fromisoformat(f"2027-{time}+00:00") for time in times.split()]
+    for seconds in range(0, (times[-1] - times[0]) // SECOND, 900):
+        moment = times[0] + seconds * SECOND
+        assert cron.after(moment) == min(time for time in times if time > moment)
+        assert cron.latest(moment) == max(time for time in times if time <= moment)
+
+
+@pytest.mark.parametrize("catch_up", [False, True])
+def test_a_series_follows_uneven_periods_into_summer_time(db, catch_up, caplog):
+    series = CronSeries("n", "30 2 * * sat,sun", BERLIN, catch_up)
+    missed = ["n/2027-04-03T00:30:00Z"] if catch_up else []
+    found = [started(db, series, days) for days in (0, 1, 1, 2, 7, 10)]
+    assert found == [[], ["n/2027-03-27T01:30:00Z"], [], ["n/2027-03-28T01:00:00Z"], [], [*missed, "n/2027-04-04T00:30:00Z"]]
+    assert "same name" not in caplog.text
+
+
+def test_a_series_begins_at_since(db):
+    series = CronSeries("n", "0 12 * * *", NOON + 3 * DAY, True)
+    assert [started(db, series, days) for days in (0, 2, 3)] == [[], [], ["n/2027-03-29T12:00:00Z"]]
+
+
+def test_a_changed_schedule_runs_once_per_day(db):
+    daily = Series("n", DAY, BERLIN.replace(hour=3), True)
+    started(db, daily, 0)
+    schedules = [daily, CronSeries("n", "0 4 * * *", BERLIN, True), CronSeries("n", "0 1 * * *", BERLIN, True), daily]
+    found = [run for day, series in enumerate(schedules) for days in (day, day + 1) for run in started(db, series, days)]
+    assert found == [f"n/2027-03-{time}:00:00Z" for time in ("27T02", "28T02", "28T23", "30T01")]
+
+
+@pytest.mark.parametrize(
+    ("expression", "cause"),
+    [("@daily", "five fields"), ("0 0 3 * * *", "five fields"), ("0 24 * * *", "bad hour"), ("0 0 30 2 *", "bad day")],
+)
+def test_a_bad_expression_is_refused_at_once(expression, cause):
+    with pytest.raises(Invalid, match=cause):
+        durable.workflow(lambda run, period: None).every("n", expression)
+
+
+def test_a_missing_library_names_the_extra(monkeypatch):
+    monkeypatch.setitem(sys.modules, "cronsim", None)
+    with pytest.raises(ImportError, match=r"\[cron\]"):
+        Cron("* * * * *")
