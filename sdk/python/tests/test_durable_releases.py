@@ -156,6 +156,22 @@ def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_
     assert db.agent("runs/old").show().version.labels["workflow"] == release.workflow
 
 
+def test_a_run_keeps_its_tags_under_old_workers_and_commands(db, releases):
+    assert releases.old("jobs.order.start('old')") == ""  # old workers skip the runs that this release starts
+    with db.agent("runs/old").claim() as own:
+        own.save(own.load(), labels=own.show().version.labels, tags=["customer=acme"])
+    for _ in range(3):
+        with releases.old_worker():
+            idle_in("old", "waiting")
+        durable.answer("old", "yes")
+    with releases.old_worker():
+        assert durable.result("old", timeout=120) == RESULT
+    releases.order.with_tags("customer=acme").start("new")
+    assert releases.old("durable.cancel('new')") == ""
+    found = durable.list(tags=["customer=acme"], ended=True)
+    assert [(run.id, run.state) for run in found] == [("new", "cancelled"), ("old", "done")]
+
+
 def test_old_commands_work_with_a_new_run(db, releases, release):
     for number in range(3):
         advance(db, releases.order, "a")

@@ -31,7 +31,7 @@ from hawserdb import Hawser, NotFound, dev, testing
 CHECKOUT = pathlib.Path(__file__).parents[3]
 QUICKSTART = "docs/quickstart.md"
 GUIDES = ["agents", "effects", "messages", "several-agents", "ownership", "history", "resilience", "health", "registry", "python"]
-GUIDES += ["serve", "streams"]
+GUIDES += ["serve", "streams", "tags"]
 HAWSER = "github.com/hawserdb/hawser"
 GO_IMPORTS = ["context", "encoding/json", "errors", "fmt", "strconv", "time", HAWSER]
 GO_IMPORTS += [f"{HAWSER}/client", f"{HAWSER}/client/agent", f"{HAWSER}/client/call"]

@@ -57,7 +57,7 @@ import { type Codec, configFor, loadRequest, resumedKey } from "./request.js";
 import { compiledOf, type Graph, Run, RunHandler, topicsOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
-import { ThreadLog } from "./thread-log.js";
+import { type Apply, ThreadLog } from "./thread-log.js";
 import { load, readerOf, seal } from "./values.js";
 
 // The config key that records whether a run started at the newest checkpoint, rather than at an
@@ -337,7 +337,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     const stopsAfter = metadata.source === "loop" ? (breakpointsOf(config)?.names("after") ?? []) : [];
     if (scope?.ns === place.ns) labels[requestLabel] = `${scope.execution.request.id}/${scope.execution.request.turn ?? 0}/`;
     if (execution?.isResumed) labels[resumedLabel] = "true";
-    const saved = log.change(checkpoint.id, async (record) => {
+    const apply: Apply = async (record) => {
       const isNew = !record?.checkpoint;
       await this.#admit(log, execution, parent, checkpoint.id, follows);
       if (isNew && metadata.source === "input") await this.#admitInput(log);
@@ -381,7 +381,8 @@ export class HawserSaver extends BaseCheckpointSaver {
       if (log.status.active && checkpoint.id >= log.newest && status) log.status.stop = { id: checkpoint.id, labels: { status } };
       if (metadata.source === "loop") log.status.advance(parent, checkpoint.id);
       return withMark(made, isMarked && !config.signal?.aborted && continuesAfter(made.writes) !== false);
-    });
+    };
+    const saved = log.change(checkpoint.id, apply, place.ns ? undefined : (config.configurable?.thread_tags ?? undefined));
     await saved.catch(async (error) => {
       if (error instanceof ConcurrentRun && !execution?.isResumed) await runEnded(log); // wait for the other run to end, or an immediate retry would be rejected again
       throw error;
@@ -639,18 +640,23 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Copies all checkpoints of a thread and its subgraphs to another thread. */
+  /** Copies all checkpoints of a thread and its subgraphs to another thread. A new thread also gets the tags. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
     const target = idOf(targetThreadId, "the target thread id");
     for (const [name, source] of await this.#locations(this.#agentsOf(sourceThreadId))) {
       const all: Found[] = [];
       for await (const found of newestFirst(this.hawser.agent(name))) all.unshift(found);
+      const tags = (await this.hawser.agent(name).show()).version?.tags;
       for (let i = 0; i < all.length; i += batch) {
         for (const { place, record } of await unpacked(this.hawser, all.slice(i, i + batch))) {
           const log = await this.#log(new ThreadLocation(target, source.resolve(place).ns));
+          if (tags && log.head === 0) await log.read("");
           // If the target already has the checkpoint, add only the missing writes.
-          await log.change(record.id, async (there) =>
-            withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),
+          await log.change(
+            record.id,
+            async (there) =>
+              withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),
+            log.head === 0 ? tags : undefined,
           );
         }
       }

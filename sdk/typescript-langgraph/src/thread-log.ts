@@ -40,6 +40,7 @@ interface Relabel {
 interface Change {
   id: string;
   apply: Apply;
+  tags: readonly string[] | undefined;
   isDone: boolean;
   error?: unknown;
 }
@@ -183,9 +184,9 @@ export class ThreadLog extends Remembered {
     }
   }
 
-  /** Changes a record, and returns once the change is saved. */
-  async change(id: string, apply: Apply): Promise<void> {
-    const change: Change = { id, apply, isDone: false };
+  /** Changes a record, and returns once the change is saved. `tags` replaces the tags of the thread. */
+  async change(id: string, apply: Apply, tags?: readonly string[]): Promise<void> {
+    const change: Change = { id, apply, tags, isDone: false };
     this.#changes.push(change);
     await this.inTurn(async () => {
       if (change.isDone) return;
@@ -224,7 +225,7 @@ export class ThreadLog extends Remembered {
       if (!record || record === before) return;
       if (this.root) await checkOwner(this.root.#agent);
       try {
-        return await this.#save(record);
+        return await this.#save(record, group.find((change) => change.tags !== undefined && !change.error)?.tags);
       } catch (error) {
         if (!hasCode(error, "conflict") || attempt === maxConflicts) throw error;
         this.#isKnown = false;
@@ -248,7 +249,7 @@ export class ThreadLog extends Remembered {
     }
   }
 
-  async #save(record: Record): Promise<void> {
+  async #save(record: Record, tags?: readonly string[]): Promise<void> {
     const last = greater(this.#last, record.id);
     const newest = record.checkpoint ? greater(this.newest, record.id) : this.newest;
     const state = pack({ place: this.place, record, newest, last });
@@ -257,7 +258,7 @@ export class ThreadLog extends Remembered {
     const current = record.id >= newest ? record : await this.find(newest);
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
     const status = this.status.labels(newest, current?.request);
-    await this.#agent.save(state, { contentType, labels: { ...labels, ...status } });
+    await this.#agent.save(state, { contentType, labels: { ...labels, ...status }, tags });
     this.status.onSaved(status);
     this.#remember(record);
     this.newest = newest;

@@ -179,3 +179,14 @@ test.each(Object.entries(copies))("a copied namespace is listed under its own na
     await store.delete(namespace, "likes");
   });
 });
+
+test("thread_tags tags a thread and its new copies, but not its subgraphs", async () => {
+  const graph = new StateGraph(State).addNode("sub", echo(true)).addEdge(START, "sub").compile({ checkpointer: saver });
+  await graph.invoke(say("one"), { configurable: { thread_id: "t", thread_tags: ["user=anna"] } });
+  await graph.invoke(say("two"), at("t"));
+  await graph.invoke(say("one"), at("other"));
+  await saver.copyThread("t", "copy");
+  await new HawserSaver({ hawser, prefix }).copyThread("t", "other");
+  const found = await all(hawser.agents({ prefix, tags: ["user=anna"] }));
+  expect(found.map(({ agent }) => agent)).toEqual([`${prefix}/copy`, `${prefix}/t`]);
+});

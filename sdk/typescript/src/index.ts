@@ -12,6 +12,7 @@ export { type Done, done, type RunOptions, type Step, type Turn } from "./agents
 export type { ServeOptions, ServeStep, ServeTurn } from "./agents/serve.js";
 export { type TransactOptions, type TxnRequest, VoteNo } from "./agents/votes.js";
 export { HawserError, hasCode, NotDone, type Retry } from "./base/errors.js";
+export type { TagOptions } from "./base/tags.js";
 export type { AgentInfo, Change, Diff, Version, VersionRef } from "./base/version.js";
 export type { Wake } from "./base/wake.js";
 export { Hawser, type HawserOptions } from "./client/client.js";

@@ -200,3 +200,29 @@ test("a header that the caller has encoded is not encoded again", async () => {
     assert.equal((await agent.save(1, { schema })).schema, text);
   }
 });
+
+test("saves replace, keep and remove tags, and lists find them", async () => {
+  const text = " a,b=ä+%&<i>😀 ";
+  const names = async (...tags: string[]) => (await all(hawser.agents({ prefix: "tagged", tags }))).map(({ agent }) => agent);
+  const [a, b] = [hawser.agent("tagged/a"), hawser.agent("tagged/b")];
+  await a.save(1, { tags: ["x", text], order: 2 });
+  const [kept] = await hawser.saveAll(
+    [
+      [a, 2],
+      [b, 1],
+    ],
+    [[b, { tags: [text], order: 3 }]],
+  );
+  assert.deepEqual([kept?.tags, kept?.order], [[text, "x"], 2]);
+  assert.deepEqual(await names(text), ["tagged/b", "tagged/a"]);
+  assert.deepEqual(await names(text, "x"), ["tagged/a"]);
+  await a.save(3, { tags: [] });
+  await b.save(2, { tags: [], send: [["tagged/a", "hello"]] });
+  assert.deepEqual(await names(text), []);
+
+  await assert.rejects(names(), /would select every agent/);
+  await assert.rejects(names("\ud800"), /not valid Unicode/);
+  await assert.rejects(a.save(4, { tags: "x" as never }), /must be an array/);
+  await assert.rejects(a.save(4, { order: 1 }), /an order but no tags/);
+  await assert.rejects(hawser.saveAll([[a, 4]], [[a, { tags: ["x"], order: Number.NaN }]]), /safe integer/);
+});

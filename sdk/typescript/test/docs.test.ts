@@ -15,7 +15,7 @@ import { startServer } from "../src/testing.js";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const guides =
-  "agents effects messages several-agents ownership history resilience health registry typescript serve streams".split(" ");
+  "agents effects messages several-agents ownership history resilience health registry typescript serve streams tags".split(" ");
 
 /** Returns the code blocks of a page that have the given language. */
 function blocksOf(page: string, language: string): string[] {

@@ -42,6 +42,10 @@ export interface Version extends VersionRef {
   origin?: VersionRef;
   /** The id of the transaction that created the version, if any. */
   txn?: string;
+  /** The agent's tags as of this version, sorted. It is missing if there are none. */
+  tags?: string[];
+  /** The order that was saved with the tags, if any. */
+  order?: number;
   /** @internal The epoch of the claim under which the version was saved. */
   epoch?: number;
 }

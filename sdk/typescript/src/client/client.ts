@@ -9,6 +9,7 @@ import { type TransactOptions, transact } from "../agents/votes.js";
 import { random } from "../base/bytes.js";
 import { variable } from "../base/runtime.js";
 import { parseAddresses } from "../base/setting.js";
+import { checkedTags, type TagOptions, tagQuery } from "../base/tags.js";
 import type { AgentInfo, Version, VersionRef } from "../base/version.js";
 import { encode, json } from "../codec/state.js";
 import { hold, LeaseKeeper, type Lock, type LockOptions } from "../leases/lease.js";
@@ -140,9 +141,12 @@ export class Hawser {
     return new Agent(this, name);
   }
 
-  /** Yields the agents below a prefix, by name, up to `limit`. */
-  agents(options: { prefix?: string; limit?: number } = {}): AsyncGenerator<AgentInfo> {
-    return this.pages<AgentInfo>("agents", "agents", { prefix: options.prefix }, options.limit);
+  /**
+   * Yields the agents below a prefix, by name, up to `limit`. With one to four `tags`, it yields the
+   * agents that have them all, highest order first: by default the newest.
+   */
+  agents(options: { prefix?: string; limit?: number; tags?: readonly string[] } = {}): AsyncGenerator<AgentInfo> {
+    return this.pages<AgentInfo>("agents", "agents", { prefix: options.prefix, tag: tagQuery(options.tags) }, options.limit);
   }
 
   /**
@@ -166,12 +170,19 @@ export class Hawser {
 
   /**
    * Saves several agents atomically, each based on the version that its handle has loaded. The
-   * deltas may total 192 KiB.
+   * deltas may total 192 KiB. `tagging` replaces the tags of some of these handles.
    */
-  async saveAll(states: Iterable<readonly [agent: Agent, state: unknown]>): Promise<Version[]> {
+  async saveAll(
+    states: Iterable<readonly [agent: Agent, state: unknown]>,
+    tagging: Iterable<readonly [agent: Agent, options: TagOptions]> = [],
+  ): Promise<Version[]> {
+    const [all, options] = [Array.from(states), new Map(tagging)];
+    for (const agent of options.keys())
+      if (!all.some(([saved]) => saved === agent))
+        throw new TypeError("tagging must be pairs of a handle in states and its tags, such as [[agent, { tags }]]");
     return saveAll(
       this,
-      Array.from(states, ([agent, state]) => [agent, encode(state)]),
+      all.map(([agent, state]) => [agent, { ...encode(state), ...checkedTags(options.get(agent) ?? {}) }]),
     );
   }
 

@@ -3,6 +3,7 @@
 
 import { base64, hex, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, hasCode, invalid } from "../base/errors.js";
+import { checkedTags, type TagOptions, tagHeaders } from "../base/tags.js";
 import { type AgentInfo, type Diff, labelFilter, labelHeader, lastSave, type Version } from "../base/version.js";
 import { type Wake, wakeLabels } from "../base/wake.js";
 import { deltaType } from "../codec/delta.js";
@@ -32,7 +33,7 @@ const minDelta = 64 << 10;
 const maxDelta = 16 << 20; // max bytes of a state that a save searches to build a delta
 
 /** Options for `Agent.save`. */
-export interface SaveOptions {
+export interface SaveOptions extends TagOptions {
   /** Labels by which `load` and `versions` can find the version. */
   labels?: Record<string, string>;
   /** Identifies the format of the state, for later readers. */
@@ -137,12 +138,12 @@ export class Agent {
       consume: Array.from(consume, (message) => message.number),
       send: Array.from(send, ([to, payload]): Sending => [to, encode(payload).data]),
     };
-    return this.write({ ...encoded, labels, schema, ...messages }, overwrite);
+    return this.write({ ...encoded, labels, schema, ...messages, ...checkedTags(options) }, overwrite);
   }
 
   /** @internal Saves an encoded state. */
   async write(saving: Saving, overwrite = false): Promise<Version> {
-    const { data, type, labels, schema, consume = [], send = [] } = saving;
+    const { data, type, labels, schema, tags, order, consume = [], send = [] } = saving;
     const hasMessages = consume.length + send.length > 0;
     if (overwrite && hasMessages) throw invalid("cannot overwrite in a save with messages: load the agent, then save");
     const digest = await this.cache.sha256(data);
@@ -150,9 +151,10 @@ export class Agent {
       "Content-Type": type,
       "Repr-Digest": digestHeader(digest),
       ...labelHeader(labels),
+      ...tagHeaders(saving),
       ...(schema && { "Hawser-Schema": schema }),
     };
-    const what = () => JSON.stringify([labels, schema, consume, send.map(([to, payload]) => [to, base64(payload)])]);
+    const what = () => JSON.stringify([labels, schema, tags, order, consume, send.map(([to, payload]) => [to, base64(payload)])]);
     for (;;) {
       try {
         if (hasMessages) return (await saveAll(this.db, [[this, saving]]))[0] as Version;

@@ -5,6 +5,7 @@
 
 import { type Bytes, hex, join, random, sha256 } from "../base/bytes.js";
 import { corrupt, HawserError, type Problem } from "../base/errors.js";
+import type { TagOptions } from "../base/tags.js";
 import type { Version, VersionRef } from "../base/version.js";
 import { apply } from "../codec/delta.js";
 import { decodeJson, type Encoded, isJson } from "../codec/state.js";
@@ -16,7 +17,7 @@ import { partOf } from "./message.js";
 export type Sending = [agent: string, payload: Bytes, labels?: Record<string, string> | undefined, create?: boolean | undefined];
 
 /** One agent's save in an atomic batch: its state, its metadata and its messages. */
-export interface Saving extends Encoded {
+export interface Saving extends Encoded, TagOptions {
   labels?: Record<string, string> | undefined;
   schema?: string | undefined;
   /** The numbers of the messages to remove from the inbox. */
@@ -27,12 +28,14 @@ export interface Saving extends Encoded {
 
 /** Saves all agents atomically. */
 export async function saveAll(db: Connection, savings: [Handle, Saving][]): Promise<Version[]> {
-  const parts = savings.flatMap(([agent, { data, type, labels, schema, consume, send }]) => {
+  const parts = savings.flatMap(([agent, { data, type, labels, tags, order, schema, consume, send }]) => {
     const head = {
       agent: agent.name,
       size: data.length,
       content_type: type,
       labels,
+      tags,
+      order,
       schema,
       consume,
       send: send?.map(([agent, payload, labels, create]) => ({

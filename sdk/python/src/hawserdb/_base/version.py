@@ -77,6 +77,10 @@ class Version:
     """The agent and version whose content a fork or a rollback copied."""
     txn: str = ""
     """The transaction that created the version, or ""."""
+    tags: tuple[str, ...] = ()
+    """The agent's tags as of this version, sorted."""
+    order: int | None = None
+    """The order that was saved with the tags, if any."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Version:
@@ -87,6 +91,7 @@ class Version:
             sha256=found["sha256"], parent=found["parent"], created_at=moment(found["created_at"]), labels=found["labels"],
             instance=found["instance"], content_type=found["content_type"], schema=found["schema"], pinned=found["pinned"],
             state=found["state"], origin=(origin["agent"], origin["version"]) if origin else None, txn=found.get("txn", ""),
+            tags=tuple(found.get("tags", ())), order=found.get("order"),
         )  # fmt: skip
 
 

@@ -12,7 +12,7 @@ import contextvars
 import functools
 import inspect
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
 from .._agents.question import Questions
@@ -647,9 +647,19 @@ class AsyncHawser:
     set_retention = _awaited(Hawser.set_retention)
     remove_retention = _awaited(Hawser.remove_retention)
 
-    async def save_all(self, states: Mapping[AsyncAgent, Any]) -> list[Version]:
+    async def save_all(
+        self,
+        states: Mapping[AsyncAgent, Any],
+        *,
+        tags: Mapping[AsyncAgent, Iterable[str]] | None = None,
+        order: Mapping[AsyncAgent, int] | None = None,
+    ) -> list[Version]:
         """Save several agents at once or none. See :meth:`Hawser.save_all`."""
-        return await _call(self.sync.save_all, {agent.sync: state for agent, state in states.items()})
+
+        def unwrap(given: Any) -> Any:  # Hawser.save_all rejects the arguments that have another form
+            return {getattr(key, "sync", key): value for key, value in given.items()} if isinstance(given, Mapping) else given
+
+        return await _call(functools.partial(self.sync.save_all, unwrap(states), tags=unwrap(tags), order=unwrap(order)))
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncIterator[AsyncTransaction]:

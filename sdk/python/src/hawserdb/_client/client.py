@@ -11,7 +11,7 @@ import os
 import secrets
 import socket
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -23,6 +23,7 @@ from .._agents.votes import TIMEOUT, TxnRequest, transact
 from .._agents.worker import GRACE, STEP_LIMIT, Worker
 from .._base.errors import Invalid
 from .._base.setting import parse_addresses
+from .._base.tags import Tagging, tag_filter
 from .._base.version import AgentInfo, Version
 from .._codec import state as _state
 from .._leases.hold import TTL, Hold, Keeper, held
@@ -184,17 +185,21 @@ class Hawser:
         """
         return Agent(self, name)
 
-    def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
+    def agents(self, prefix: str = "", *, limit: int | None = None, tags: Iterable[str] | None = None) -> Iterator[AgentInfo]:
         """List the agents below a prefix.
 
         Args:
             prefix: The first segments of their names; by default all agents are listed.
             limit: The maximum number of agents.
+            tags: One to four tags that the agents must all have. Put the rarest tag first.
 
         Yields:
-            Information about each agent, in the order of the names.
+            Information about each agent, sorted by name. With ``tags``, the highest order is first: by default the newest agent.
+
+        Raises:
+            Invalid: ``tags`` is empty or exceeds a limit.
         """
-        return map(AgentInfo.of, self._pages("agents", "agents", {"prefix": prefix}, limit))
+        return map(AgentInfo.of, self._pages("agents", "agents", {"prefix": prefix, **tag_filter(tags)}, limit))
 
     def set_retention(
         self,
@@ -251,7 +256,13 @@ class Hawser:
         """
         self.call("DELETE", "retention", query={"prefix": prefix}, write=True)
 
-    def save_all(self, states: Mapping[Agent, Any]) -> list[Version]:
+    def save_all(
+        self,
+        states: Mapping[Agent, Any],
+        *,
+        tags: Mapping[Agent, Iterable[str]] | None = None,
+        order: Mapping[Agent, int] | None = None,
+    ) -> list[Version]:
         """Save several agents atomically, each on top of the version that its handle has loaded.
 
         >>> alice, bob = hawser.agent("alice"), hawser.agent("bob")
@@ -260,6 +271,8 @@ class Hawser:
 
         Args:
             states: The new state for each handle. All differences together are limited to 192 KiB.
+            tags: New tags for some of the handles, as for :meth:`Agent.save`.
+            order: The order for some of the handles in ``tags``.
 
         Returns:
             The new versions.
@@ -268,7 +281,11 @@ class Hawser:
             Conflict: Another writer has saved one of the agents since it was loaded. Nothing is saved.
             TooLarge: The differences exceed the limit.
         """
-        return save_all(self, [Saving(agent, *_state.encode(state)) for agent, state in states.items()])
+        tags, order = {} if tags is None else tags, {} if order is None else order
+        if not all(isinstance(given, Mapping) and given.keys() <= states.keys() for given in (tags, order)):
+            raise TypeError("tags and order must be dicts whose keys are handles in states, such as tags={agent: ['user=anna']}")
+        taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
+        return save_all(self, [Saving(agent, *_state.encode(state), tagging=taggings[agent]) for agent, state in states.items()])
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:

@@ -20,6 +20,7 @@ from typing import Any, Literal, Protocol, SupportsFloat, TypeVar, cast, overloa
 
 from .._base.errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .._base.monotonic import now
+from .._base.tags import Tagging
 from .._base.version import LAST_SAVE, AgentInfo, Diff, Version, filter_of, header_of
 from .._base.wake import wake_labels
 from .._codec import delta as _delta
@@ -70,6 +71,7 @@ class _UnconfirmedSave:
     labels: Mapping[str, str]
     schema: str
     messages: Messages
+    tagging: Tagging | None = None
 
     def made(self, version: Version, instance: str) -> bool:
         """Report whether this save created ``version``."""
@@ -141,6 +143,8 @@ class Agent:
         consume: Iterable[Message] = (),
         send: Iterable[tuple[str, Any]] = (),
         wake: tuple[str, datetime.datetime | datetime.timedelta] | None = None,
+        tags: Iterable[str] | None = None,
+        order: int | None = None,
     ) -> Version:
         """Save a state as the next version. The save, ``consume`` and ``send`` are one atomic change.
 
@@ -156,6 +160,8 @@ class Agent:
             send: Messages to send, as pairs of an agent's name and a payload.
             wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve` of that prefix runs
                 a step. A later save replaces or removes the wake time.
+            tags: Replace the tags by which :meth:`Hawser.agents` finds the agent, and its order. By default both are kept.
+            order: With ``tags``, the agent's sort key, from 1 to 2**53 - 1; by default its creation time in Unix microseconds.
 
         Returns:
             The new version.
@@ -163,7 +169,7 @@ class Agent:
         Raises:
             Conflict: Another writer has saved since the last load, and ``overwrite`` is not set.
             Fenced: Another process owns the agent.
-            Invalid: The state cannot be stored as JSON, or ``wake`` is not valid for this agent.
+            Invalid: The state cannot be stored as JSON, or ``wake``, ``tags`` or ``order`` is not valid.
             TooLarge: The state or a message exceeds its limit.
             OutcomeUnknown: The response was lost, and the state may have been saved.
         """
@@ -173,7 +179,15 @@ class Agent:
             clock = self._db._clock.read if self._db._clock.is_test else time.time
             labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
-        return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
+        return self._save_encoded(
+            data,
+            content_type,
+            labels=labels,
+            schema=schema,
+            overwrite=overwrite,
+            messages=messages,
+            tagging=Tagging.of(tags, order),
+        )
 
     def _save_encoded(
         self,
@@ -185,6 +199,7 @@ class Agent:
         overwrite: bool = False,
         messages: Messages = NO_MESSAGES,
         hints: Sequence[tuple[int, int]] = (),
+        tagging: Tagging | None = None,
     ) -> Version:
         """Save bytes of any content type, as :meth:`save` does. ``hints`` are passed to :meth:`SaveCache.delta`."""
         if overwrite and messages:
@@ -196,15 +211,17 @@ class Agent:
             "Hawser-Instance": self._db.instance,
             **header_of(labels),
         }
+        if tagging:
+            headers |= tagging.headers()
         if schema:
             headers["Hawser-Schema"] = schema
 
         def write() -> Version:
             if messages:
-                return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages)])[0]
+                return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages, tagging)])[0]
             return self._made(self._put(data, headers, overwrite, hints), data)
 
-        this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages)
+        this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages, tagging)
         try:
             return write()
         except OutcomeUnknown:
@@ -219,7 +236,9 @@ class Agent:
                     return current
             elif not overwrite:  # otherwise another process has just created the agent
                 raise
-        return self._save_encoded(data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages)
+        return self._save_encoded(
+            data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages, tagging=tagging
+        )
 
     def _put(self, data: bytes, headers: dict[str, str], overwrite: bool, hints: Sequence[tuple[int, int]]) -> Answer:
         """Send a state, or a delta against the previous state."""

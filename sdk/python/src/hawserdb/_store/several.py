@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._base.errors import Corrupt, NotFound, VersionGone, from_problem
+from .._base.tags import Tagging
 from .._base.version import Version
 from .._codec import delta as _delta
 from .._transport.connection import Connection
@@ -36,6 +37,7 @@ class Saving:
     labels: Mapping[str, str] = field(default_factory=dict)
     schema: str = ""
     messages: Messages = NO_MESSAGES
+    tagging: Tagging | None = None
 
     def head(self) -> dict[str, Any]:
         """Return the JSON header that precedes the state in the request."""
@@ -46,6 +48,8 @@ class Saving:
             "labels": self.labels,
             **self.agent._condition_part(),
         }
+        if self.tagging:
+            head |= self.tagging.fields()
         if self.schema:
             head["schema"] = self.schema
         if self.messages:

@@ -57,6 +57,7 @@ def parser() -> argparse.ArgumentParser:
     listing = commands.add_parser("list", help="list unfinished runs and their open questions")
     listing.add_argument("prefix", nargs="?", default="", help="list only runs whose ids start with these path segments")
     listing.add_argument("--all", action="store_true", help="include runs that are done or cancelled")
+    listing.add_argument("--tag", action="append", help="list only runs with this tag, newest first; can be repeated")
     listing.add_argument("--state", choices=STATES, help="list only runs in this state")
     status = commands.add_parser("status", help="show the state of a run and what it is waiting for")
     result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
@@ -85,7 +86,7 @@ def run(arguments: argparse.Namespace) -> None:
     if arguments.command == "work":
         work(arguments.module, arguments.threads, arguments.ttl, arguments.grace, arguments.loop_per_run)
     elif arguments.command == "list":
-        show(arguments.prefix, arguments.all, arguments.state)
+        show(arguments.prefix, arguments.all, arguments.state, arguments.tag)
     elif arguments.command == "status":
         write(f"{inspection.status(arguments.run)}\n")
     elif arguments.command == "result":
@@ -139,7 +140,7 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
         sys.exit(f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders")
     found: dict[str, AnyWorkflow] = {}
     for item in names.values():
-        if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item) is not item:
+        if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item._declared) is not item._declared:
             sys.exit(f"module {module!r} has two workflows named {item.full_name!r}; rename one with name=")
     if not found:
         sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
@@ -153,9 +154,9 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
         os._exit(0)
 
 
-def show(prefix: str, ended: bool, state: str | None) -> None:
+def show(prefix: str, ended: bool, state: str | None, tags: list[str] | None = None) -> None:
     """Print a line for each run, and one for each of its questions."""
-    for run in inspection.list(prefix, ended=ended or state in ("done", "cancelled")):
+    for run in inspection.list(prefix, ended=ended or state in ("done", "cancelled"), tags=tags):
         if state in (None, run.state):
             write("\n    ".join([f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}", *run._asked()]) + "\n")
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
 from .._client.aio import AsyncHawser, _call, _poll
@@ -28,9 +28,11 @@ async def status_async(id: str, *, hawser: AnyHawser = None) -> RunStatus:  # no
     return await _call(functools.partial(inspection.status, id, hawser=sync_client(hawser)))
 
 
-async def list_async(prefix: str = "", *, ended: bool = False, hawser: AnyHawser = None) -> AsyncIterator[RunStatus]:
+async def list_async(
+    prefix: str = "", *, ended: bool = False, tags: Iterable[str] | None = None, hawser: AnyHawser = None
+) -> AsyncIterator[RunStatus]:
     """List runs, with ``async for``. See :func:`durable.list` for parameters."""
-    runs = inspection.list(prefix, ended=ended, hawser=sync_client(hawser))
+    runs = inspection.list(prefix, ended=ended, tags=tags, hawser=sync_client(hawser))
     while run := await _call(lambda: next(runs, None)):
         yield run
 

@@ -28,4 +28,11 @@ class Callee(Generic[P, R]):
     def _normalize(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]: ...
 
     @abc.abstractmethod
-    def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any], parent: Mapping[str, Any] | None) -> Any: ...
+    def _create(
+        self,
+        agent: Agent,
+        args: Sequence[Any],
+        kwargs: Mapping[str, Any],
+        parent: Mapping[str, Any] | None,
+        inherited: Sequence[str],
+    ) -> Any: ...

@@ -77,7 +77,7 @@ class ChildWait(Wait):
             parent: dict[str, Any] = {"id": execution.id, "child": self.source}
             if not execution.journal.needs_cleanup:  # a child of a cleanup step outlives the cancellation
                 parent["started_at"] = execution.journal.about.get("started_at", 0)
-            call.workflow._create(agent_of(self.source, self._db), call.args, call.kwargs, parent)
+            call.workflow._create(agent_of(self.source, self._db), call.args, call.kwargs, parent, execution.journal.claim.tags)
         if execution.run_child and not self.mailbox.has_stopped(self.source):
             execution.run_child(call.workflow, self.source)
         elif execution.run_child:

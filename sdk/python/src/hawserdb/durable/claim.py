@@ -43,6 +43,8 @@ class Claim:
         self.hawser = client_of(own._db)
         self.own = own
         own._saves_often = True
+        self.tags: Sequence[str] = (own.hold._grant.get("version") or {}).get("tags", ())
+        """The run's tags, which its children inherit."""
         self.over: Future[None] = Future()
         """Done when this process has given up the run."""
         self.linger = math.inf

@@ -14,6 +14,7 @@ from typing import Any
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 from .._base.monotonic import now
+from .._base.tags import Tagging
 from .._client.client import Hawser, client_of
 from .._codec import state as _state
 from .._codec.values import printable
@@ -120,14 +121,14 @@ def _pack_answer(value: Any, question: str, questions: Questions, run_format: in
     return only(questions[question], *kinds.LASTING) | kept
 
 
-def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str]) -> bool:
+def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str], tagging: Tagging | None = None) -> bool:
     """Save the next version of a run without claiming the run, and report whether that was possible.
 
     It is impossible if the run has an owner or has changed, and if the nodes are older than 0.3.0.
     """
     agent._claim_headers = {"Hawser-If-Unowned": "true"}
     try:
-        agent._save_encoded(state, _state.JSON, labels=labels)
+        agent._save_encoded(state, _state.JSON, labels=labels, tagging=tagging)
     except HawserError as error:
         if error.retry != "never":
             raise

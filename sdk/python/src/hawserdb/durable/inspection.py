@@ -10,7 +10,7 @@ import datetime
 import json
 import logging
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -87,6 +87,8 @@ class RunStatus:
     """The steps that it has reached and not ended, each with a description of its state."""
     unread: int = 0
     """The number of messages that it has never received, if it is done or cancelled."""
+    tags: tuple[str, ...] = ()
+    """Its tags, sorted."""
 
     def __str__(self) -> str:
         head = f"run {self.id!r} of {self.workflow} is {self.state}"
@@ -119,21 +121,24 @@ def status(id: str, *, hawser: Hawser | None = None) -> RunStatus:  # noqa: A002
     return _status(agent, *newest(agent))
 
 
-def list(prefix: str = "", *, ended: bool = False, hawser: Hawser | None = None) -> Iterator[RunStatus]:  # noqa: A001
+def list(  # noqa: A001
+    prefix: str = "", *, ended: bool = False, tags: Iterable[str] | None = None, hawser: Hawser | None = None
+) -> Iterator[RunStatus]:
     """List the runs that have not ended.
 
     Args:
         prefix: The first segments of their ids: ``shop`` finds ``shop/17``, but not ``shop-17``.
         ended: Also list the runs that are done or cancelled.
+        tags: One to four tags that the runs must all have; see :meth:`durable.WorkflowFunction.with_tags`.
         hawser: The client; by default one for ``$HAWSER_URL``.
 
     Yields:
-        The status of each run, in the order of the ids.
+        The status of each run, in the order of the ids. With ``tags``, the newest run is first.
     """
     if not isinstance(prefix, str):
         raise TypeError(f"the prefix must be a string with the first segments of the run ids, such as 'shop', not {prefix!r}")
     hawser = client_of(hawser)
-    for found in hawser.agents((PREFIX + prefix).rstrip("/")):
+    for found in hawser.agents((PREFIX + prefix).rstrip("/"), tags=tags):
         state = found.version.labels.get(STATUS) if found.version else None
         if found.version and state and (ended or state not in (DONE, CANCELLED)):
             with contextlib.suppress(NotFound):
@@ -215,6 +220,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         reason=kinds.reason_of(failure, found["questions"][failure]) if failure else found.get("cancelled", ""),
         questions=questions,
         steps=shown,
+        tags=version.tags,
         unread=buffered + _count_inbox(agent) if state in (DONE, CANCELLED) else 0,
     )
 

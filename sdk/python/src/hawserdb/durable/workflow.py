@@ -9,6 +9,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
+import copy
 import datetime
 import functools
 import hashlib
@@ -21,6 +22,7 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overloa
 
 from .._base.errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from .._base.names import program_of
+from .._base.tags import Tagging, checked_tags
 from .._base.version import Version
 from .._client.aio import _call, _poll
 from .._client.client import Hawser, client_of
@@ -119,6 +121,24 @@ class WorkflowFunction(Callee[P, R]):
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
         self._limit_definition = self._limit._definition(self.full_name) if self._limit else NO_LIMIT
+        self._run_tags: tuple[str, ...] = ()
+        self._declared = self  # copies from with_tags keep the workflow that the decorator returned
+
+    def with_tags(self, *tags: str) -> WorkflowFunction[P, R]:
+        """Return a copy of the workflow that tags the runs that it creates. A run that already exists keeps its tags.
+
+        Args:
+            *tags: The tags by which :func:`durable.list` finds the runs. A child run also gets the tags of its parent.
+
+        Returns:
+            A workflow to start, to run, or to call as a child.
+
+        Raises:
+            TypeError: A tag is not a string.
+        """
+        tagged = copy.copy(self)
+        tagged._run_tags += checked_tags(tags)
+        return tagged
 
     @overload
     def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> RunHandle[R]: ...
@@ -167,7 +187,14 @@ class WorkflowFunction(Callee[P, R]):
             key = ""
         return {"limit": self._limit._labels(self.full_name, key), DEFINED: self._limit_definition}
 
-    def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any], parent: Mapping[str, Any] | None = None) -> Any:
+    def _create(
+        self,
+        agent: Agent,
+        args: Sequence[Any],
+        kwargs: Mapping[str, Any],
+        parent: Mapping[str, Any] | None = None,
+        inherited: Sequence[str] = (),
+    ) -> Any:
         """Save the first version of a run. If the agent has a state, return that instead."""
         state: dict[str, Any] = {
             "format": LAYOUT,
@@ -188,16 +215,17 @@ class WorkflowFunction(Callee[P, R]):
             if (found := agent.load(default=None)) is None:
                 raise
             return found
-        if save_if_unowned(agent, _state.encode(state)[0], labels):
+        tags = (*inherited, *self._run_tags) or None
+        if save_if_unowned(agent, _state.encode(state)[0], labels, Tagging.of(tags)):
             return None
         if (found := agent.load(default=None)) is None:  # the nodes may be older than 0.3.0
             with contextlib.suppress(Conflict, Fenced):
-                agent.save(state, labels=labels)
+                agent.save(state, labels=labels, tags=tags)
                 return None
         while found is None and (found := agent.load(default=None)) is None:  # a deleted run accepts saves only from an owner
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
-                    own.save(state, labels=labels)
+                    own.save(state, labels=labels, tags=tags)
         return found
 
     def _check_is_same(self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
@@ -250,6 +278,8 @@ class WorkflowFunction(Callee[P, R]):
             TypeError: The workflow does not take one ``datetime``.
             Invalid: The name is empty, the period is invalid, or ``since`` has no time zone.
         """
+        if self._run_tags:
+            raise Invalid(f"the runs of the series {name!r} cannot have tags; call every() without with_tags()")
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
         kind: Callable[..., Series] = CronSeries if isinstance(period, str) else Series
         self._series[name] = kind(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)

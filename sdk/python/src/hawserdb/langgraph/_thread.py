@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
 from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
+from .._base.tags import Tagging
 from .._store.agent import Agent, Client, Unchanged, time_for
 from .._tasks.waits import Wait
 from ._interrupts import ASKS, without_question
@@ -54,6 +55,8 @@ class Change:
         """Whether the change saves a checkpoint whose writes are about to arrive."""
         self.delay: Wait | None = None
         """If it is set, the caller waits for it before saving, because another caller will probably save the change."""
+        self.tagging: Tagging | None = None
+        """New tags for the thread."""
         self.is_done = False
         self.error: BaseException | None = None
 
@@ -126,10 +129,14 @@ class CheckpointLog:
         if change.error:
             raise change.error
 
-    def copy(self, record: Record) -> None:
-        """Save a record from another log. If this log already has the checkpoint, add only the missing writes."""
+    def copy(self, record: Record, tags: Sequence[str] = ()) -> None:
+        """Save a record from another log. If this log already has the checkpoint, add only the missing writes.
+
+        If the save creates the agent, the agent gets ``tags``.
+        """
 
         def apply(_log: CheckpointLog, existing: Record | None) -> Record:
+            change.tagging = Tagging.of(tags) if tags and not self.agent.head else None
             if existing is None:
                 return record
             return (existing if existing.checkpoint else record).add((*record.writes, *existing.writes))
@@ -176,7 +183,7 @@ class CheckpointLog:
             if self.root:
                 self.root._check_owner()
             try:
-                self._save(record)
+                self._save(record, next((change.tagging for change in group if change.tagging and not change.error), None))
             except Conflict:
                 self._is_known = False
                 if attempt == MAX_CONFLICTS - 1:
@@ -260,7 +267,7 @@ class CheckpointLog:
                 return version.labels
         return {}
 
-    def _save(self, record: Record) -> None:
+    def _save(self, record: Record, tagging: Tagging | None = None) -> None:
         last = max(self.last, record.id)
         newest = max(self.newest, record.id) if record.checkpoint else self.newest
         state = pack(self.place, record, newest, last)
@@ -272,7 +279,7 @@ class CheckpointLog:
         status = self.status.labels(newest, current.request if current else None)
         offsets = channel_offsets(record, state)
         hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]
-        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints)
+        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints, tagging=tagging)
         self._offsets = offsets
         self.status.on_saved(status)
         self._remember(record)

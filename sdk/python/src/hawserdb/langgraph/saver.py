@@ -37,6 +37,7 @@ from langgraph.checkpoint.serde.types import INTERRUPT
 
 from .._adapters.cache import LRUCache
 from .._base.errors import Busy, Invalid, NotFound
+from .._base.tags import Tagging
 from .._client.aio import _call, _wait
 from .._client.client import Hawser, client_of
 from .._leases.hold import TTL, Hold, checked_ttl
@@ -89,7 +90,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     """Stores LangGraph checkpoints in Hawser, for ``invoke`` and for ``ainvoke``.
 
     A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint is a version of that agent. Only the
-    changes are sent and stored.
+    changes are sent and stored. A list in ``thread_tags``, beside ``thread_id`` in the config, replaces the agent's tags.
 
     With ``writers="one"``, a run waits up to 4 s for another run on its thread, and then fails with
     :class:`ConcurrentRun`. With ``"any"``, both runs proceed, as with other checkpointers, and the thread continues
@@ -283,6 +284,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> tuple[CheckpointLog, Change, RunnableConfig]:
         place = place_of(config)
         log, change = self._log(place), self._put(config, checkpoint, metadata, new_versions)
+        if not place.ns:
+            change.tagging = Tagging.of(config["configurable"].get("thread_tags"))
         # A run writes its input to the channels without waiting for its first checkpoint, unless it has only one thread.
         if metadata.get("source") == "input" and (log.root or log).status.runs and config.get("max_concurrency") != 1:
             change.expects_writes = True
@@ -649,14 +652,15 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 self._logs[name].keep_newest()
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
-        """Copy all checkpoints of a thread, with those of its subgraphs, to another one."""
+        """Copy all checkpoints of a thread, with those of its subgraphs, to another one. A new thread also gets the tags."""
         target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
         for name, place in self._places(self._agents_of(source_thread_id)).items():
             versions = list(newest_first(self.hawser, name))[::-1]
+            tags = head.tags if (head := self.hawser.agent(name).show().version) else ()
             for i in range(0, len(versions), BATCH):
                 for _, state in self._states(versions[i : i + BATCH]):
                     stored = unpack(state)
-                    self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record)
+                    self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record, tags)
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
         """Return the history of delta channels: the last full value of each, and the writes since."""

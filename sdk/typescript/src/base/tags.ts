@@ -1,0 +1,41 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The tags of saves and queries. The nodes check their limits.
+
+import { invalid } from "./errors.js";
+
+/** The options with which a save replaces the tags of its agent. */
+export interface TagOptions {
+  /** Replaces the tags by which `Hawser.agents` finds the agent, and its order. Default: keep both. */
+  tags?: readonly string[] | undefined;
+  /** With `tags`, the agent's sort key, a positive integer. Default: its creation time in Unix microseconds. */
+  order?: number | undefined;
+}
+
+/** Returns the tags and the order in the options, or throws if a request cannot carry them unchanged. */
+export function checkedTags({ tags, order }: TagOptions): TagOptions {
+  if (tags !== undefined && !Array.isArray(tags)) throw new TypeError(`tags must be an array such as ["user=anna"], not ${tags}`);
+  for (const tag of tags ?? []) {
+    if (typeof tag !== "string") throw new TypeError(`a tag must be a string such as "user=anna", not ${tag}`);
+    if (!tag || /\p{Surrogate}/u.test(tag)) throw invalid(`tag ${JSON.stringify(tag)} is empty or is not valid Unicode`);
+  }
+  if (order !== undefined && !Number.isSafeInteger(order))
+    throw new TypeError(`order must be a safe integer such as Date.now() * 1000, not ${order}`);
+  return { tags: tags && [...tags], order };
+}
+
+/** Returns checked tags as the headers of a save. */
+export function tagHeaders({ tags, order }: TagOptions): Record<string, string> {
+  const headers: Record<string, string> = order === undefined ? {} : { "Hawser-Order": String(order) };
+  if (tags?.length) headers["Hawser-Tag"] = tags.map(encodeURIComponent).join(", ");
+  else if (tags) headers["Hawser-Clear-Tags"] = "true";
+  return headers;
+}
+
+/** Returns tags as the values of the query parameter `tag`. */
+export function tagQuery(tags: readonly string[] | undefined): string[] {
+  if (checkedTags({ tags }).tags?.length === 0)
+    throw invalid("tags is empty, which would select every agent; pass a tag, or omit the option");
+  return [...(tags ?? [])];
+}
