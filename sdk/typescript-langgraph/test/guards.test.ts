@@ -184,7 +184,7 @@ it("gives a node the time that a large thread needs", async () => {
   await patient.put(at(), checkpoint, { source: "loop", step: 0, parents: {} }, { log: 1 });
   vi.spyOn(hawser, "call").mockImplementation(async (method, path, more) => {
     if (!path.startsWith("state/") || more?.wait) return call.call(patient.hawser, method, path, more);
-    throw new (HawserError as never as new (problem: object) => Error)({ code: "unavailable", detail: "no answer within 2 s" });
+    throw new (HawserError as never as new (problem: object) => Error)({ code: "unavailable", reason_code: "timeout" });
   });
   expect((await saver().getTuple(at()))?.checkpoint.id).toBe(checkpoint.id);
 });

@@ -226,3 +226,11 @@ test("saves replace, keep and remove tags, and lists find them", async () => {
   await assert.rejects(a.save(4, { order: 1 }), /an order but no tags/);
   await assert.rejects(hawser.saveAll([[a, 4]], [[a, { tags: ["x"], order: Number.NaN }]]), /safe integer/);
 });
+
+test("an error has the reason code of the node", async () => {
+  await hawser.agent("gap").save({});
+  const send = (sequence: number) =>
+    hawser.call("POST", "messages/gap", { query: { session: "ab".repeat(16), sequence }, body: "1" });
+  await send(1);
+  await assert.rejects(send(3), { code: "invalid", reasonCode: "sequence_gap" });
+});

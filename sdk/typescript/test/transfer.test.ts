@@ -53,7 +53,7 @@ describe("a call with a state", { concurrency: true }, () => {
     for (const moves of [false, true]) {
       const { url } = await node(t, moves, () => {});
       const call = new Hawser({ url, timeout: 500 }).call("PUT", "state/a", { body, ...(moves && { timeout: 500 }) });
-      await assert.rejects(call, /no answer within/);
+      await assert.rejects(call, { message: /no answer within/, reasonCode: "timeout" });
     }
   });
 });

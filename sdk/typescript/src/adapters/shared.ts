@@ -93,7 +93,7 @@ export async function patiently<T>(agent: Agent, load: (agent: Agent) => Promise
   try {
     return await load(agent);
   } catch (error) {
-    if (!hasCode(error, "unavailable") || !error.detail.includes("no answer within")) throw error;
+    if (!hasCode(error, "unavailable") || error.reasonCode !== "timeout") throw error;
     const needed = timeFor((await agent.show()).version?.size ?? 0);
     if (needed <= agent.loadTime) throw error;
     agent.loadTime = needed;

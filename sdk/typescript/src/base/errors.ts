@@ -14,6 +14,7 @@ export interface Problem {
   retry: Retry;
   detail?: string;
   title?: string;
+  reason_code?: string | undefined;
   head?: number;
   version?: Version;
   agent?: string;
@@ -46,6 +47,8 @@ export class HawserError extends Error {
   readonly retry: Retry;
   /** The description of the error, without the advice that `message` adds. */
   readonly detail: string;
+  /** Distinguishes errors with the same code, such as `"inbox_full"`. Most errors have none. */
+  declare readonly reasonCode?: string;
   /** For `conflict`: the number of the current version, or 0 for none. */
   declare readonly head?: number;
   /** For `conflict`: the current version. */
@@ -70,6 +73,7 @@ export class HawserError extends Error {
     this.code = problem.code;
     this.retry = problem.retry;
     this.detail = detail;
+    if (problem.reason_code) this.reasonCode = problem.reason_code;
     if (problem.head !== undefined) this.head = problem.head;
     if (problem.version) this.version = problem.version;
     if (problem.agent) this.agent = problem.agent;

@@ -64,9 +64,6 @@ const queueTimeout = 60_000; // ms for which a blocked process keeps its place a
 const selfDeadlockDelay = 5000; // ms after which a wait without a timeout checks for a self-deadlock
 const maxLateGrants = 3; // after its timeout, a waiter gives up once this many grants have arrived already expired
 
-/** The reason that is reported when a claim or lock ends because this process released it. */
-export const releasedReason = "it was released";
-
 /** A claim on an agent, or a lock, that this process holds or waits for. */
 export class Hold {
   readonly name: string;
@@ -134,7 +131,7 @@ export class Hold {
     if (since(this.times.get("due")) >= 0) this.times.finish("stalled");
     if (this.left <= 0) this.times.finish("expired");
     const { end } = this.times;
-    if (end && !this.signal.aborted) this.lose(this.#reason(end));
+    if (end && !this.signal.aborted) this.lose(this.#reason(end), end === "stalled" ? end : undefined);
   }
 
   #reason(end: End): string {
@@ -151,10 +148,10 @@ export class Hold {
   };
 
   /** Marks the claim or lock as lost, and aborts its signal. */
-  lose(reason: string): void {
+  lose(reason: string, reasonCode?: "released" | "stalled"): void {
     this.times.finish("ended");
     const detail = `${this.name} is no longer owned by this process: ${reason}`;
-    this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail }));
+    this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail, reason_code: reasonCode }));
   }
 
   /** Records that the cluster has confirmed the renewal that was sent at the time `sent`. */
@@ -293,7 +290,7 @@ async function open(db: LeaseConnection, name: string, ttl: number): Promise<Hol
  * its TTL.
  */
 export async function release(db: LeaseConnection, held: Hold): Promise<void> {
-  held.lose(releasedReason); // abort the signal before another process can become the owner
+  held.lose("it was released", "released"); // abort the signal before another process can become the owner
   if (!held.lease) return;
   db.keeper.remove(held);
   const call = { query: { namespace: undefined }, timeout: held.ttl };

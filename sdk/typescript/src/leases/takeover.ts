@@ -5,7 +5,7 @@
 
 import type { HawserError } from "../base/errors.js";
 import { hang } from "./hang.js";
-import { type Hold, type LeaseConnection, releasedReason } from "./lease.js";
+import type { Hold, LeaseConnection } from "./lease.js";
 
 /** The timeout of each lookup, in ms. Logging must not delay the agent. */
 const timeout = 2000;
@@ -39,9 +39,9 @@ interface Moment {
  */
 export function logLoss({ hold, signal }: Owner, log: (message: string) => void): void {
   signal.addEventListener("abort", () => {
-    const { detail } = signal.reason as HawserError;
-    const problem = detail.includes("no progress") ? "" : hang(hold.detector.silence);
-    if (!detail.endsWith(releasedReason)) log(problem ? `${detail}; ${problem}` : detail);
+    const { detail, reasonCode } = signal.reason as HawserError;
+    const problem = reasonCode === "stalled" ? "" : hang(hold.detector.silence);
+    if (reasonCode !== "released") log(problem ? `${detail}; ${problem}` : detail);
   });
 }
 

@@ -77,7 +77,7 @@ export function partOf(payload: Uint8Array): { payload: string } | { payload_bas
 const ambiguousCodes = ["outcome_unknown", "request_expired", "request_mismatch"];
 
 /** Reports whether a sequence number was too high. Nodes report that with no code of its own. */
-const isGap = (error: unknown) => error instanceof HawserError && error.detail.includes("would leave a gap after message");
+const isGap = (error: unknown) => error instanceof HawserError && error.reasonCode === "sequence_gap";
 
 /** Sends messages in order and exactly once, despite retries. */
 export class Sender {
@@ -123,7 +123,7 @@ export class Sender {
       }
       if (hasCode(error, "not_found"))
         throw new HawserError({ code: error.code, retry: error.retry, detail: error.detail, agent });
-      if (hasCode(error, "invalid") && error.detail.includes('no parameter "create"'))
+      if (hasCode(error, "invalid") && error.reasonCode === "feature_level")
         error.message += "; the option create needs feature level 4, so upgrade all nodes to 0.3.0 or later";
       throw error;
     }

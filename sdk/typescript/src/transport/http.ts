@@ -6,6 +6,7 @@
 import { type Bytes, latin1, random } from "../base/bytes.js";
 import { HawserError, invalid, type Problem } from "../base/errors.js";
 import { codeOf, refusals } from "../base/network.js";
+import { oldReasonCode } from "../base/old-texts.js";
 import { delayIn } from "../base/retry-after.js";
 import { variable } from "../base/runtime.js";
 import { parse } from "../codec/state.js";
@@ -247,7 +248,10 @@ export class Transport {
     const diagnosis = this.#diagnose(error.cause);
     if (unknown) {
       const detail = `${error.detail}${diagnosis ? `: ${diagnosis}` : ""}; an earlier attempt may have been executed`;
-      return new HawserError({ code: "outcome_unknown", retry: "same-id", detail }, { cause: error.cause });
+      return new HawserError(
+        { code: "outcome_unknown", retry: "same-id", detail, reason_code: error.reasonCode },
+        { cause: error.cause },
+      );
     }
     if (reached && error.code !== "outcome_unknown") return error;
     const advice = this.#folder
@@ -255,7 +259,10 @@ export class Transport {
       : "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as file:agents.hawser, " +
         `or start a cluster with \`hawser dev\`; tried ${this.#urls.join(", ")}`;
     const detail = `${error.detail}: ${diagnosis ?? advice}`;
-    return new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause: error.cause });
+    return new HawserError(
+      { code: "unavailable", retry: "backoff", detail, reason_code: error.reasonCode },
+      { cause: error.cause },
+    );
   }
 }
 
@@ -334,6 +341,7 @@ async function exchange(
       code: reached ? "outcome_unknown" : "unavailable",
       retry: reached ? "same-id" : "backoff",
       detail: `${method} ${url}${target}: ${reason}`,
+      reason_code: signal.aborted ? "timeout" : "",
     };
     return { error: new HawserError(problem, { cause }), reached };
   }
@@ -490,7 +498,10 @@ function delayOf({ status, headers }: Answer): number {
 function errorOf(answer: Answer): HawserError {
   try {
     const problem = answer.json() as Problem | null;
-    if (problem?.code && problem.retry) return new HawserError(problem);
+    if (problem?.code && problem.retry) {
+      problem.reason_code ??= oldReasonCode(problem.code, problem.detail ?? "");
+      return new HawserError(problem);
+    }
   } catch {}
   const text = new TextDecoder().decode(answer.body.subarray(0, 200));
   const detail = `status ${answer.status} from a server that is not a Hawser node: ${JSON.stringify(text)}`;
