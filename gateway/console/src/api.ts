@@ -157,6 +157,8 @@ export interface Cluster {
   agents: number;
   members: Member[];
   notes: string[];
+  /** Nodes before 0.4.0 omit it. */
+  unreported?: string[];
   conditions: Condition[];
 }
 

@@ -5,6 +5,7 @@
 
 import type { Agent } from "./api";
 import { checkpointType } from "./checkpoint";
+import { oldQuestionKind } from "./old-texts";
 
 export const statuses = ["running", "waiting", "failed", "crashed", "done"] as const;
 
@@ -41,10 +42,10 @@ export function statusOf(agent: Agent): Status | undefined {
   switch (labels.run) {
     case "open":
       return !agent.owner && epoch > 0 && !origin ? "crashed" : "running"; // an epoch means that a worker saved the version
-    case "waiting":
-      // The Python package (durable/journal.py) reports failures with these questions.
-      if (/(^| \| )The run was set aside: /.test(labels.question ?? "")) return "crashed";
-      return /(^| \| )The run has failed: /.test(labels.question ?? "") ? "failed" : "waiting";
+    case "waiting": {
+      const kind = labels.question_kind ?? oldQuestionKind(labels.question);
+      return kind === "crashed" || kind === "failed" ? kind : "waiting";
+    }
     case "sleeping":
       return "waiting";
     case "cancelled":

@@ -235,6 +235,8 @@ test("the status of a durable run", () => {
   assert.equal(status({ run: "open" }, "worker", 1), "running");
   assert.equal(status({ run: "open" }, "", 1), "crashed");
   assert.equal(status({ run: "waiting", question: "The run was set aside: 5 processes" }), "crashed");
+  assert.equal(status({ run: "waiting", question: "Retry?", question_kind: "crashed" }), "crashed");
+  assert.equal(status({ run: "waiting", question: "The run has failed: no", question_kind: "program" }), "waiting");
   assert.equal(status({ run: "waiting", question: "Ship it?" }), "waiting");
   assert.equal(status({ run: "done" }), "done");
   assert.equal(status({}), undefined);

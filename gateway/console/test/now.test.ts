@@ -107,7 +107,7 @@ test("a wait for a service and a silent node are not healthy", async () => {
   await page.route(/\/v1\/cluster$/, async (route) => {
     const json = await (await route.fetch()).json();
     await route.fulfill({
-      json: { ...json, notes: ["n2 did not report its status to this node, so its conditions are unknown"] },
+      json: { ...json, unreported: ["n2"] },
     });
   });
   await calm.waitFor({ state: "detached" });

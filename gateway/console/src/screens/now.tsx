@@ -13,6 +13,7 @@ import { bytes, capitalize, command, count, countItems, digits, inWords, targetA
 import { useEvents, useLoad } from "../hooks";
 import { around, load as loadPast, type Moment, orphans, summarize } from "../moments";
 import { Namespaces } from "../namespaces";
+import { oldUnreported } from "../old-texts";
 import { Queues } from "../queues";
 import { href, type Place } from "../route";
 import { type Known, useWaiting } from "../waiting";
@@ -21,7 +22,6 @@ const maxAgents = 20; // unhealthy agents that are listed individually
 const maxNames = 5; // max agents that are named for each process that lost its claims
 const day = 86_400_000; // ms
 const stalledReason = "service-unavailable"; // prefix of the health reason of an owner that has waited long for a service
-const noStatusNote = "did not report its status"; // text in a node's note about a member whose status is missing
 const maxLag = 1000; // log entries that a node may lag and still show as up to date
 
 /** The first screen. */
@@ -86,8 +86,8 @@ export function Now({ place }: { place: Place }) {
 }
 
 /** Reports whether the status contains the conditions of every member. */
-function isFullyReported({ ready, members, notes }: Cluster): boolean {
-  return ready && members.every((member) => member.liveness === "alive") && !notes.some((note) => note.includes(noStatusNote));
+function isFullyReported({ ready, members, notes, unreported = oldUnreported(notes) }: Cluster): boolean {
+  return ready && members.every((member) => member.liveness === "alive") && unreported.length === 0;
 }
 
 function lastDay(signal: AbortSignal) {
