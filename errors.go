@@ -242,6 +242,8 @@ type Error struct {
 	Msg string
 	// Err is the cause, for errors.Is and errors.As.
 	Err error
+	// Reason refines Code for programs, and is not printed. Read it with [ReasonOf].
+	Reason Reason
 }
 
 // Errorf returns an [Error] whose Msg is formatted as by [fmt.Sprintf]. The op and the key may be
@@ -283,7 +285,7 @@ func (e *Error) Unwrap() error { return e.Err }
 // Is reports whether target is the sentinel of e's code.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
-	return ok && t.Code == e.Code && t.Op == "" && t.Key == "" && t.Msg == "" && t.Err == nil
+	return ok && t.Code == e.Code && t.Op == "" && t.Key == "" && t.Msg == "" && t.Err == nil && t.Reason == ""
 }
 
 // CodeOf returns the code of the first Hawser error in err's chain. It returns CodeOK for nil and

@@ -49,6 +49,11 @@ operator: ## an operator's chores under load for DURATION (1h), and the faults o
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
 	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
+reasons: ## check that the Go client finds the reasons of errors with nodes of the last release
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	$(GO) test -count=1 -v -run '^TestReasons$$' ./cmd/hawser -args -reasons.program="$$old/hawser"
+
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
 

@@ -132,6 +132,7 @@ const readyPoll = 50 * time.Millisecond
 // from a node.
 func (c *Client) Ready(ctx context.Context) error {
 	var last string
+	var reason hawser.Reason
 	ticker := time.NewTicker(readyPoll)
 	defer ticker.Stop()
 	for {
@@ -143,14 +144,15 @@ func (c *Client) Ready(ctx context.Context) error {
 			return nil
 		case err == nil:
 			last = fmt.Sprintf("%s is not ready: %s", cmp.Or(status.GetSelf().GetId(), "the node"), status.GetReason())
+			reason = statusFromProto(status).ReasonCode
 		case errors.Is(err, errClosed):
 			return err
 		case last == "" || ctx.Err() == nil: // keep the previous error if ctx interrupted this attempt
-			last = err.Error()
+			last, reason = err.Error(), hawser.ReasonOf(err)
 		}
 		select {
 		case <-ctx.Done():
-			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "ready", Msg: last, Err: ctx.Err()}
+			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "ready", Reason: reason, Msg: last, Err: ctx.Err()}
 		case <-ticker.C:
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/oldtext"
 )
 
 // changeTime is added to the timeout of each attempt to change the membership. Catching up and
@@ -174,6 +175,8 @@ type Status struct {
 	// is not ready.
 	Ready  bool
 	Reason string
+	// ReasonCode is the reason with which a node rejects calls until it has joined a cluster.
+	ReasonCode hawser.Reason
 	// ClusterID is 32 hex digits, or empty before the cluster is bootstrapped.
 	ClusterID  string
 	Generation hawser.Generation
@@ -192,6 +195,8 @@ type Status struct {
 	Agents        uint64
 	// Notes describe pending membership changes, or why they are blocked.
 	Notes []string
+	// Unreported holds the IDs of the members that did not report their conditions to the node.
+	Unreported []string
 	// Conditions lists the current problems of the cluster and of the reachable nodes. Nodes of
 	// older releases report none.
 	Conditions []Condition
@@ -231,11 +236,17 @@ func conditionFromProto(m *hawserv1.Condition) Condition {
 
 func statusFromProto(m *hawserv1.StatusResponse) Status {
 	h := m.GetHeader()
+	reason, unreported := hawser.Reason(m.GetReasonCode()), m.GetUnreported()
+	if m != nil && m.ReasonCode == nil {
+		reason, unreported = oldtext.Reason(hawser.CodeUnavailable, m.GetReason()), oldtext.Unreported(m.GetNotes())
+	}
 	return Status{
 		Self:          memberFromProto(m.GetSelf()),
 		Members:       convert(m.GetMembers(), memberFromProto),
 		Ready:         m.GetReady(),
 		Reason:        m.GetReason(),
+		ReasonCode:    reason,
+		Unreported:    unreported,
 		ClusterID:     hex.EncodeToString(h.GetClusterId()),
 		Generation:    hawser.Generation(h.GetGeneration()),
 		Revision:      hawser.Revision(h.GetRevision()),

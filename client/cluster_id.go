@@ -258,6 +258,7 @@ func (c *conn) verifyEndpoint(ctx context.Context, e *endpoint) error {
 		wire.ClusterFromProto(resp.GetHeader().GetClusterId()).IsZero() && !c.router.cluster().IsZero():
 		return wire.ToStatus(&hawser.Error{
 			Code: hawser.CodeUnavailable, Op: "endpoint", Key: e.address, Msg: cmp.Or(resp.GetReason(), "the node has not joined a cluster yet"),
+			Reason: statusFromProto(resp).ReasonCode,
 		}, wire.Leader{})
 	}
 	return c.checkCluster(e, resp.GetHeader())

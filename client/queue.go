@@ -141,7 +141,7 @@ func (c *Client) askDue(ctx context.Context, req *hawserv1.ClaimDueRequest) (mes
 	}
 	for m, err := range follow(ctx, cl, open, req) {
 		if errors.Is(err, hawser.ErrUnimplemented) {
-			err = &hawser.Error{Code: hawser.CodeUnavailable, Op: cl.op, Key: cl.key, Msg: "this needs feature level 4; upgrade all nodes to 0.3.0 or later", Err: err}
+			err = &hawser.Error{Code: hawser.CodeUnavailable, Op: cl.op, Key: cl.key, Reason: hawser.ReasonFeatureLevel, Msg: "this needs feature level 4; upgrade all nodes to 0.3.0 or later", Err: err}
 		}
 		if err != nil {
 			return messages, sent, err

@@ -174,7 +174,7 @@ func (s *Sender) openSession(ctx context.Context) error {
 		case openings < maxSessionOpens && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrWrongGeneration)):
 			continue // the client's clock estimate or generation was stale
 		case errors.Is(err, hawser.ErrOutcomeUnknown): // only the opening of the session is in doubt; no message was sent
-			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Msg: "nothing was sent: failed to open a session", Err: errors.New(err.Error())}
+			return &hawser.Error{Code: hawser.CodeUnavailable, Op: "send", Key: session.String(), Reason: hawser.ReasonOf(err), Msg: "nothing was sent: failed to open a session", Err: errors.New(err.Error())}
 		}
 		return err
 	}

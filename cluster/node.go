@@ -182,18 +182,21 @@ func (n *Node) componentLog(name string) *slog.Logger { return n.log.With("compo
 
 // unavailableReason explains why the node does not serve: it has halted, or it is waiting to become
 // a member.
-func (n *Node) unavailableReason() string {
+func (n *Node) unavailableReason() (reason hawser.Reason, text string) {
 	if err := n.Err(); err != nil {
-		return "this node is stopping after a fatal error: " + err.Error()
+		return "", "this node is stopping after a fatal error: " + err.Error()
 	}
-	why := "the node is starting"
+	reason, why := hawser.ReasonStarting, "the node is starting"
 	if n.bootstrapper != nil && n.bootstrapper.Waiting() != "" {
-		why = n.bootstrapper.Waiting()
+		reason, why = hawser.ReasonNotInCluster, n.bootstrapper.Waiting()
 	}
 	if n.joiner != nil && n.joiner.Waiting() != "" {
-		why = n.joiner.Waiting()
+		reason, why = hawser.ReasonNotInCluster, n.joiner.Waiting()
 	}
-	return "this node does not belong to a cluster yet: " + why
+	if reason == hawser.ReasonNotInCluster && n.port.AnyRefusesSecret() {
+		reason = hawser.ReasonSecretDiffers
+	}
+	return reason, "this node does not belong to a cluster yet: " + why
 }
 
 // hasJoined reports whether the node belongs to a cluster and has finished starting its components.
@@ -211,7 +214,8 @@ func (n *Node) checkJoined() error {
 	if n.hasJoined() {
 		return nil
 	}
-	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: n.unavailableReason()}
+	reason, text := n.unavailableReason()
+	return &hawser.Error{Code: hawser.CodeUnavailable, Reason: reason, Msg: text}
 }
 
 // halt stops the node from taking further part in the cluster. It does not block. Every component

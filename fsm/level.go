@@ -44,5 +44,5 @@ func RequireLevel(need, have uint32) error {
 		return nil
 	}
 	return hawser.Errorf(hawser.CodeUnavailable, "", "",
-		"this needs feature level %d and the cluster is at %d: the level rises once all nodes run the new version, or with \"hawser cluster finish-upgrade\" if the upgrade is on hold", need, have)
+		"this needs feature level %d and the cluster is at %d: the level rises once all nodes run the new version, or with \"hawser cluster finish-upgrade\" if the upgrade is on hold", need, have).WithReason(hawser.ReasonFeatureLevel)
 }

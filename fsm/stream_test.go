@@ -228,10 +228,13 @@ func TestStreams_EndOfRuns(t *testing.T) {
 	for labels, want := range map[string]string{
 		"run=open":                  "",
 		"run=waiting,question=Pay?": "",
-		"run=waiting,question=The run has failed: ValueError":             "end:failed",
-		"run=done,hawser.finished=true":                                   "end:finished",
-		"run=cancelled,workflow=v3:m:w,hawser.finished=true":              "",
-		"run=cancelled,workflow=v3:m:w,hawser.finished=true,cleaned=true": "end:cancelled",
+		"run=waiting,question=The run has failed: ValueError":               "end:failed",
+		"run=waiting,question=The run has failed: no,question_kind=program": "",
+		"run=waiting,question=Retry?,question_kind=failed":                  "end:failed",
+		"run=waiting,question=Retry?,question_kind=crashed":                 "end:failed",
+		"run=done,hawser.finished=true":                                     "end:finished",
+		"run=cancelled,workflow=v3:m:w,hawser.finished=true":                "",
+		"run=cancelled,workflow=v3:m:w,hawser.finished=true,cleaned=true":   "end:cancelled",
 	} {
 		s.do(s.saving("runs/a", strings.Split(labels, ",")...))
 		s.want("runs/a", want)

@@ -85,7 +85,9 @@ func answerRun(ctx context.Context, c *client.Client, name, question string, ans
 	if choices := asked["choices"]; choices != nil && !isAllowedValue(answer, choices) {
 		return refuse(hawser.CodeInvalid, "the answer must be one of %s", choices)
 	}
+	maps.DeleteFunc(asked, func(field string, _ json.RawMessage) bool { return field != "kind" && field != "missing" }) // the worker needs these with the answer
 	questions[question] = map[string]json.RawMessage{"answer": answer}
+	maps.Copy(questions[question], asked)
 	if run["questions"], err = json.Marshal(questions); err != nil {
 		return fmt.Errorf("answer: %w", err)
 	}

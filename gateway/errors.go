@@ -84,6 +84,8 @@ type problem struct {
 	Retry  string `json:"retry" enum:"never,elsewhere,backoff,same-id" doc:"whether to retry: never, on another node (elsewhere), after a delay (backoff), or only with the same Idempotency-Key because the request may have been executed (same-id)"`
 	Detail string `json:"detail" doc:"human-readable description of the error and what to do"`
 
+	Reason string `json:"reason_code" doc:"distinguishes errors with the same code, such as inbox_full; empty for most errors"`
+
 	Head    *uint64           `json:"head,omitempty" doc:"conflict: the number of the newest version, or 0 for none"`
 	Version *jsonview.Version `json:"version,omitempty" doc:"conflict: the newest version"`
 	Agent   string            `json:"agent,omitempty" doc:"not_found: the missing recipient of a message that the save sends"`
@@ -100,6 +102,7 @@ func describe(err error) problem {
 		f = faults[hawser.CodeInternal]
 	}
 	p := problem{Title: http.StatusText(f.status), Status: f.status, Code: f.name, Retry: retryOf(code), Detail: err.Error()}
+	p.Reason = string(hawser.ReasonOf(err))
 	if e, ok := errors.AsType[*hawser.ConflictError](err); ok {
 		p.Head = &e.Head.Number
 		if e.Head.Number != 0 {

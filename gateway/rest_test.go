@@ -253,7 +253,7 @@ func TestWaiting_ReportsScanPosition(t *testing.T) {
 func TestAnswers(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
-		const run = `{"input":[9007199254740993],"questions":{"Ship?":{"choices":["yes",2.50]},"Why?":{}},"steps":{"pay":{"result":1.0}},"workflow":"order"}`
+		const run = `{"input":[9007199254740993],"questions":{"Ship?":{"choices":["yes",2.50],"kind":"program"},"Why?":{}},"steps":{"pay":{"result":1.0}},"workflow":"order"}`
 		a.call("PUT", "/v1/state/runs/17", run, "Hawser-Label: run=waiting", "Hawser-Label: workflow=order").want(t, 201, "")
 		for _, step := range []struct {
 			body   string
@@ -269,7 +269,7 @@ func TestAnswers(t *testing.T) {
 		} {
 			a.call("POST", "/v1/answers/runs/17", step.body).want(t, step.status, step.code)
 		}
-		want := strings.Replace(run, `{"choices":["yes",2.50]}`, `{"answer":2.50}`, 1)
+		want := strings.Replace(run, `{"choices":["yes",2.50],"kind":"program"}`, `{"answer":2.50,"kind":"program"}`, 1)
 		if got := a.call("GET", "/v1/state/runs/17", "").want(t, 200, ""); got.body != want {
 			t.Errorf("the run is %s", got.body)
 		}

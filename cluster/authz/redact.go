@@ -53,7 +53,7 @@ func (p *policy) redactError(c *caller, err error) error {
 	}
 	if refusal, ok := errors.AsType[*hawser.Error](err); ok {
 		namespace, name, _ := strings.Cut(refusal.Key, "/")
-		if twophase.IsUnknown(refusal) {
+		if refusal.Reason == hawser.ReasonUnknownTxn {
 			return twophase.Unknown(hawser.TxnID{Namespace: namespace, ID: name})
 		}
 		msg := p.withoutVote(c.Identity, namespace, refusal.Msg)

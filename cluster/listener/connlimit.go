@@ -32,7 +32,7 @@ const (
 )
 
 var errTooManyClients error = &hawser.Error{
-	Code: hawser.CodeUnavailable, Op: "call",
+	Code: hawser.CodeUnavailable, Op: "call", Reason: hawser.ReasonConnectionLimit,
 	Msg: "this node has as many clients as it may; try another node, and close clients that are not needed",
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/monitor"
@@ -133,7 +134,7 @@ func TestConditions_EachComesAndGoes(t *testing.T) {
 					return strings.HasPrefix(note, test.about) && strings.Contains(note, test.text)
 				}
 				board := condition.NewBoard(slog.New(slog.NewTextHandler(&all.log, nil)))
-				status := service.New(func() string { return "" })
+				status := service.New(func() (hawser.Reason, string) { return hawser.ReasonStarting, "" })
 				status.Start(&service.Backend{
 					Self: "n1", Machine: machine, Leader: func() wire.Leader { return wire.Leader{} }, Term: func() uint64 { return 1 }, Now: time.Now,
 					Describe: func() *hawserv1.StatusResponse {

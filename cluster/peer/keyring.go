@@ -17,7 +17,8 @@ type keyring struct {
 	value, other []byte     // the cluster secret, and the second accepted secret or nil
 	// last holds the secret of the last successful handshake with each node.
 	last map[string][]byte
-	// refusing holds the nodes that rejected every secret at the last dial.
+	// refusing holds the nodes that rejected every secret at the last dial: their IDs, or their
+	// addresses if the dial had no ID.
 	refusing map[string]bool
 }
 
@@ -141,6 +142,13 @@ func (p *Port) RefusesSecret(nodeID string) bool {
 	p.secrets.mu.Lock()
 	defer p.secrets.mu.Unlock()
 	return p.secrets.refusing[nodeID]
+}
+
+// AnyRefusesSecret reports whether any node or address rejected the port's secrets at its last dial.
+func (p *Port) AnyRefusesSecret() bool {
+	p.secrets.mu.Lock()
+	defer p.secrets.mu.Unlock()
+	return len(p.secrets.refusing) > 0
 }
 
 // TrySecret reports whether a node of this cluster accepts secret, which need not be one of the

@@ -78,6 +78,7 @@ func (p *Port) DialAddress(ctx context.Context, addr string, asFounder bool) (*g
 	var last lastError
 	cc, err := newClient(func(ctx context.Context) (net.Conn, error) {
 		c, err := p.dial(ctx, dialParams{addr: addr, ours: ours, kind: kindRPC})
+		p.secrets.recordRefusal(addr, errors.Is(err, errBadProof))
 		if err != nil {
 			last.set(err)
 			return nil, err

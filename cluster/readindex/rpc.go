@@ -36,7 +36,7 @@ func (c RPCClient) Term(ctx context.Context, voter string, term uint64) (Answer,
 func (c RPCClient) ReadIndex(ctx context.Context) (uint64, error) {
 	leader := c.Leader()
 	if leader == "" || leader == c.Self {
-		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: "read", Msg: "the cluster has no leader at the moment"}
+		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: "read", Reason: hawser.ReasonNoLeader, Msg: "the cluster has no leader at the moment"}
 	}
 	client, err := c.Port.Client(leader)
 	if err != nil {

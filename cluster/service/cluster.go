@@ -24,13 +24,16 @@ import (
 func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawserv1.StatusResponse, error) {
 	b := s.backend.Load()
 	if b == nil {
-		return &hawserv1.StatusResponse{Header: &hawserv1.Header{}, Self: &hawserv1.Member{}, Reason: s.waiting()}, nil
+		reason, text := s.waiting()
+		return &hawserv1.StatusResponse{Header: &hawserv1.Header{}, Self: &hawserv1.Member{}, Reason: text, ReasonCode: new(string(reason))}, nil
 	}
 	resp := b.Describe()
+	resp.ReasonCode = new("")
 	resp.Header, resp.RetentionPausedUntil = b.nodeHeader(), pausedUntil(b.Machine.Info())
 	if !r.GetAlone() && !isForwarded(ctx) {
 		conditions, silent := b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())
 		resp.Conditions = append(resp.Conditions, conditions...)
+		resp.Unreported = silent
 		for _, node := range silent {
 			resp.Notes = append(resp.Notes, node+noStatusNote)
 		}
@@ -46,7 +49,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 const peerStatusTimeout = 500 * time.Millisecond
 
 // noStatusNote is the text that follows a member's ID in a status note if the member did not report
-// its status. The console matches this text.
+// its status.
 const noStatusNote = " did not report its status to this node, so its conditions are unknown"
 
 // conditionsOfOthers returns the conditions of the other members, and the IDs of the members that

@@ -246,7 +246,7 @@ func tryOnce[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], 
 	case isForwarded(ctx):
 		return zero, &hawser.Error{Code: hawser.CodeNotLeader}
 	case leader == "":
-		return zero, &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the cluster has no leader at the moment"}
+		return zero, &hawser.Error{Code: hawser.CodeUnavailable, Reason: hawser.ReasonNoLeader, Msg: "the cluster has no leader at the moment"}
 	}
 	conn, err := b.Conn(leader)
 	if err != nil {

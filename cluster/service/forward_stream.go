@@ -27,7 +27,7 @@ func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
 			return leader, nil
 		}
 		if pause(ctx) != nil {
-			return "", &hawser.Error{Code: hawser.CodeUnavailable, Msg: "the cluster has no leader at the moment"}
+			return "", &hawser.Error{Code: hawser.CodeUnavailable, Reason: hawser.ReasonNoLeader, Msg: "the cluster has no leader at the moment"}
 		}
 	}
 }

@@ -223,7 +223,7 @@ func (p *Interceptor) checkAwaitingArchive(method string) error {
 		}
 	}
 	return &hawser.Error{
-		Code: hawser.CodeUnavailable, Op: "call", Key: b.Self,
+		Code: hawser.CodeUnavailable, Op: "call", Key: b.Self, Reason: hawser.ReasonAwaitsArchive,
 		Msg: "this new cluster waits for its archive: run \"hawser snapshot restore FILE\", or restart the nodes without --await-archive",
 	}
 }

@@ -97,7 +97,7 @@ func (c *leaderCheck) check(b *Backend) error {
 	case c.lost.IsZero():
 		c.lost = time.Now()
 	case time.Since(c.lost) > maxLeaderless:
-		return &hawser.Error{Code: hawser.CodeUnavailable, Msg: "this node has no leader and cannot deliver updates; continue on another node"}
+		return &hawser.Error{Code: hawser.CodeUnavailable, Reason: hawser.ReasonNoLeader, Msg: "this node has no leader and cannot deliver updates; continue on another node"}
 	}
 	return nil
 }

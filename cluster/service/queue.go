@@ -75,7 +75,7 @@ func (b *Backend) queuedAgent(op string, prefix hawser.AgentID, name string) (ha
 	case !queue.IsUnder(agent.Name, prefix.Name):
 		err = invalid(op, agent, "the agent is not under the prefix %q", prefix.Name)
 	case b.Machine.Info().Level < table.Level5:
-		err = hawser.Errorf(hawser.CodeUnimplemented, op, agent.String(), "this needs feature level 5; finish the upgrade of the nodes")
+		err = hawser.Errorf(hawser.CodeUnimplemented, op, agent.String(), "this needs feature level 5; finish the upgrade of the nodes").WithReason(hawser.ReasonFeatureLevel)
 	}
 	return agent, err
 }

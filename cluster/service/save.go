@@ -63,7 +63,7 @@ func (b *Backend) checkSaveLevel(command *history.Save) error {
 	err := fsm.CheckLevel(command, level)
 	if level < table.Level4 && command.ReplacesClaimCall() {
 		return hawser.Errorf(hawser.CodeUnimplemented, "save", command.Agent.String(),
-			"a save that ends a lease or requires an unowned agent needs feature level 4; use separate calls to claim and release the agent")
+			"a save that ends a lease or requires an unowned agent needs feature level 4; use separate calls to claim and release the agent").WithReason(hawser.ReasonFeatureLevel)
 	}
 	return err
 }

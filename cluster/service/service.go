@@ -129,7 +129,7 @@ type Service struct {
 	forests health.Forests
 	sizes   sizeCache
 	stopped atomic.Bool
-	waiting func() string
+	waiting func() (hawser.Reason, string)
 	// streamPacer paces the writers of output streams while the node is the leader.
 	streamPacer streams.Pacer
 	// These channels are semaphores for expensive calls:
@@ -146,7 +146,7 @@ type Service struct {
 
 // New returns a Service without a backend. Until Start is called, waiting describes what the node
 // is waiting for.
-func New(waiting func() string) *Service {
+func New(waiting func() (hawser.Reason, string)) *Service {
 	return &Service{
 		waiting: waiting, uploads: make(chan struct{}, maxUploads), slowUploads: make(chan struct{}, maxUploads),
 		unpacking: make(chan struct{}, maxDecompressions), verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
@@ -185,7 +185,8 @@ func (s *Service) ready() (*Backend, error) {
 	if b := s.backend.Load(); b != nil {
 		return b, nil
 	}
-	return nil, &hawser.Error{Code: hawser.CodeUnavailable, Msg: s.waiting()}
+	reason, text := s.waiting()
+	return nil, &hawser.Error{Code: hawser.CodeUnavailable, Reason: reason, Msg: text}
 }
 
 // open returns the backend as the method ready does, but also fails while an archive is being

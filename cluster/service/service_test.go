@@ -93,7 +93,7 @@ func start(t *testing.T) (*Service, *leader) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(func() string { return "it is starting" })
+	s := New(func() (hawser.Reason, string) { return hawser.ReasonStarting, "it is starting" })
 	s.Start(&Backend{
 		Access: guard,
 		Self:   "n1-00000000", Machine: machine, Hub: hub, Gate: scrub.NewGate(), Proposer: l, Reads: readsNow{}, Members: noMembers{},
@@ -391,7 +391,7 @@ func TestService_Outcome(t *testing.T) {
 // A service without a backend reports what the node is waiting for. A stale read contacts no other
 // node, and a read with a minimum revision waits for it.
 func TestService_ReadinessAndStaleReads(t *testing.T) {
-	closed := New(func() string { return "it waits for two others" })
+	closed := New(func() (hawser.Reason, string) { return hawser.ReasonStarting, "it waits for two others" })
 	if _, err := closed.Save(t.Context(), saveOf("a", nil, 0)); !errors.Is(err, hawser.ErrUnavailable) || !strings.Contains(err.Error(), "two others") {
 		t.Fatalf("got %v", err)
 	}

@@ -35,7 +35,7 @@ const maxHandedOver = 8 << 10
 
 var (
 	errStopping   error = &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node is stopping; resume on another node"}
-	errLeaderless error = &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Msg: "this node has no leader; resume on another node"}
+	errLeaderless error = &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Reason: hawser.ReasonNoLeader, Msg: "this node has no leader; resume on another node"}
 )
 
 // Hub wakes a node's readers of output streams when their streams may have changed. Create one with

@@ -222,7 +222,7 @@ func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64,
 	}
 	if box.count+count > maxInbox || box.bytes+size > maxInboxBytes {
 		return hawser.Errorf(hawser.CodeOverloaded, op, id.String(),
-			"the inbox is full (%d messages, %d bytes); retry when the agent has caught up", box.count, box.bytes), nil
+			"the inbox is full (%d messages, %d bytes); retry when the agent has caught up", box.count, box.bytes).WithReason(hawser.ReasonInboxFull), nil
 	}
 	return nil, nil
 }

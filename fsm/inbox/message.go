@@ -134,7 +134,8 @@ func (s *SendMessage) Send(tx *table.Tx, create func(instance string) (refusal, 
 	case s.ID.Sequence < session.sequence:
 		return refuse(hawser.CodeRequestExpired, "the session is at message %d, so it is too late to check message %d", session.sequence, s.ID.Sequence)
 	case s.ID.Sequence > session.sequence+1:
-		return refuse(hawser.CodeInvalid, "message %d would leave a gap after message %d", s.ID.Sequence, session.sequence)
+		gap := hawser.Errorf(hawser.CodeInvalid, "send", s.ID.Session.String(), "message %d would leave a gap after message %d", s.ID.Sequence, session.sequence)
+		return c.Refuse(gap.WithReason(hawser.ReasonSequenceGap))
 	case session.ended:
 		return refuse(hawser.CodeRefused, "the session is closed")
 	}
@@ -271,7 +272,7 @@ func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size ui
 		limit += m.size() // consuming the message frees its size; m is not nil, because checkConsume has verified that it exists
 	}
 	if box.count+count > maxInbox+uint64(len(consume)) || box.bytes+size > limit {
-		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "the agent's own inbox is full; consume messages first"}, nil
+		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Reason: hawser.ReasonInboxFull, Msg: "the agent's own inbox is full; consume messages first"}, nil
 	}
 	return nil, nil
 }

@@ -6,11 +6,11 @@ package stream
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/oldtext"
 )
 
 // pageEvents and pageBytes limit a [Page], and with it the memory that a stalled reader holds.
@@ -120,13 +120,13 @@ func (b *batch) events(last hawser.StreamPosition) iter.Seq[hawser.StreamEvent] 
 // endOf returns the reason why an agent's newest version ends its stream, or "". The Python package
 // sets the labels of durable runs.
 func endOf(head *table.VersionRecord, level uint32) string {
-	state, question := head.Labels["run"], head.Labels["question"]
+	state, kind := head.Labels["run"], head.Labels["question_kind"]
 	switch isFinished := queue.IsFinished(head, level); {
 	case isFinished && state == "cancelled":
 		return "cancelled"
 	case isFinished:
 		return "finished"
-	case state == "waiting" && (strings.HasPrefix(question, "The run has failed:") || strings.HasPrefix(question, "The run was set aside:")):
+	case state == "waiting" && (kind == "failed" || kind == "crashed" || kind == "" && oldtext.IsFailure(head.Labels["question"])):
 		return "failed"
 	}
 	return ""

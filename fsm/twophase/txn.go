@@ -290,12 +290,8 @@ func validTxn(id hawser.TxnID) bool {
 // Unknown returns the error for a query about a transaction that does not exist.
 func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
 
-// IsUnknown reports whether refusal is the error for a transaction that does not exist, whichever
-// operation returned it.
-func IsUnknown(refusal *hawser.Error) bool { return refusal.Msg == noSuchTxn }
-
 const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"
 
 func unknownTxn(op string, id hawser.TxnID) error {
-	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Msg: noSuchTxn}
+	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Reason: hawser.ReasonUnknownTxn, Msg: noSuchTxn}
 }

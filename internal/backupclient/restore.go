@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
+	"github.com/hawserdb/hawser/internal/oldtext"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -119,7 +119,7 @@ func explainImport(err error, access snapshot.Access) error {
 	switch {
 	case errors.Is(err, hawser.ErrUnauthenticated) && access.Enforced:
 		return fmt.Errorf("%w; if an earlier run enabled access control, the restore is complete, and repeating it requires an administrator's token", err)
-	case errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser"): // those nodes send no code for this case
+	case errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && oldtext.IsUnknownItem(err):
 		return fmt.Errorf("%w; nodes with older versions cannot restore tokens and rules; upgrade the nodes, or add --without-access", err)
 	}
 	return err

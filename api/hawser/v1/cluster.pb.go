@@ -353,8 +353,13 @@ type StatusResponse struct {
 	BackupLag *durationpb.Duration `protobuf:"bytes,19,opt,name=backup_lag,json=backupLag,proto3" json:"backup_lag,omitempty"`
 	// The cluster time at which retention resumes after a restore. Absent if it is not paused.
 	RetentionPausedUntil *timestamppb.Timestamp `protobuf:"bytes,20,opt,name=retention_paused_until,json=retentionPausedUntil,proto3" json:"retention_paused_until,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The ErrorDetail.reason_code with which a node rejects calls until it has joined a cluster.
+	// Absent if the node is older than 0.4.0.
+	ReasonCode *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
+	// The ServerIDs of the members that did not report their conditions to this node.
+	Unreported    []string `protobuf:"bytes,22,rep,name=unreported,proto3" json:"unreported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -523,6 +528,20 @@ func (x *StatusResponse) GetBackupLag() *durationpb.Duration {
 func (x *StatusResponse) GetRetentionPausedUntil() *timestamppb.Timestamp {
 	if x != nil {
 		return x.RetentionPausedUntil
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetReasonCode() string {
+	if x != nil && x.ReasonCode != nil {
+		return *x.ReasonCode
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetUnreported() []string {
+	if x != nil {
+		return x.Unreported
 	}
 	return nil
 }
@@ -2829,7 +2848,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"free_bytes\x18\f \x01(\x04R\tfreeBytes\x12\x18\n" +
 	"\aversion\x18\r \x01(\tR\aversion\"%\n" +
 	"\rStatusRequest\x12\x14\n" +
-	"\x05alone\x18\x01 \x01(\bR\x05alone\"\x9b\a\n" +
+	"\x05alone\x18\x01 \x01(\bR\x05alone\"\xf1\a\n" +
 	"\x0eStatusResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12%\n" +
 	"\x04self\x18\x02 \x01(\v2\x11.hawser.v1.MemberR\x04self\x12+\n" +
@@ -2859,7 +2878,13 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x18backup_incremental_every\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\x16backupIncrementalEvery\x128\n" +
 	"\n" +
 	"backup_lag\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\tbackupLag\x12P\n" +
-	"\x16retention_paused_until\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\x14retentionPausedUntil\"\x95\x01\n" +
+	"\x16retention_paused_until\x18\x14 \x01(\v2\x1a.google.protobuf.TimestampR\x14retentionPausedUntil\x12$\n" +
+	"\vreason_code\x18\x15 \x01(\tH\x00R\n" +
+	"reasonCode\x88\x01\x01\x12\x1e\n" +
+	"\n" +
+	"unreported\x18\x16 \x03(\tR\n" +
+	"unreportedB\x0e\n" +
+	"\f_reason_code\"\x95\x01\n" +
 	"\tCondition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x12\x12\n" +
@@ -3211,6 +3236,7 @@ func file_hawser_v1_cluster_proto_init() {
 	}
 	file_hawser_v1_state_proto_init()
 	file_hawser_v1_types_proto_init()
+	file_hawser_v1_cluster_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1247,8 +1247,11 @@ type ErrorDetail struct {
 	OldestCursor string `protobuf:"bytes,12,opt,name=oldest_cursor,json=oldestCursor,proto3" json:"oldest_cursor,omitempty"`
 	// If a transaction locks the agent, or a transaction's outcome is unknown, these fields hold the
 	// transaction's id and its deadline in cluster time.
-	Txn           string                 `protobuf:"bytes,13,opt,name=txn,proto3" json:"txn,omitempty"`
-	TxnDeadline   *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=txn_deadline,json=txnDeadline,proto3" json:"txn_deadline,omitempty"`
+	Txn         string                 `protobuf:"bytes,13,opt,name=txn,proto3" json:"txn,omitempty"`
+	TxnDeadline *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=txn_deadline,json=txnDeadline,proto3" json:"txn_deadline,omitempty"`
+	// Distinguishes errors with the same code, such as "inbox_full". It is empty for most errors, and
+	// absent if the node is older than 0.4.0.
+	ReasonCode    *string `protobuf:"bytes,21,opt,name=reason_code,json=reasonCode,proto3,oneof" json:"reason_code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1386,6 +1389,13 @@ func (x *ErrorDetail) GetTxnDeadline() *timestamppb.Timestamp {
 		return x.TxnDeadline
 	}
 	return nil
+}
+
+func (x *ErrorDetail) GetReasonCode() string {
+	if x != nil && x.ReasonCode != nil {
+		return *x.ReasonCode
+	}
+	return ""
 }
 
 // Effect is an entry of an agent's journal.
@@ -1785,7 +1795,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x05owner\x18\b \x01(\tR\x05owner\x12\x16\n" +
 	"\x06fenced\x18\v \x01(\bR\x06fencedJ\x04\b\t\x10\n" +
 	"J\x04\b\n" +
-	"\x10\vJ\x04\b\f\x10\x15\"\xea\x03\n" +
+	"\x10\vJ\x04\b\f\x10\x15\"\xa0\x04\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\tR\x02op\x12\x10\n" +
@@ -1805,8 +1815,11 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\x05owner\x18\x0e \x01(\tR\x05owner\x12#\n" +
 	"\roldest_cursor\x18\f \x01(\tR\foldestCursor\x12\x10\n" +
 	"\x03txn\x18\r \x01(\tR\x03txn\x12=\n" +
-	"\ftxn_deadline\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\vtxnDeadlineB\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x10\x10\x15\"\xa1\x05\n" +
+	"\ftxn_deadline\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\vtxnDeadline\x12$\n" +
+	"\vreason_code\x18\x15 \x01(\tH\x01R\n" +
+	"reasonCode\x88\x01\x01B\x11\n" +
+	"\x0f_expect_versionB\x0e\n" +
+	"\f_reason_codeJ\x04\b\x10\x10\x15\"\xa1\x05\n" +
 	"\x06Effect\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12,\n" +

@@ -14,6 +14,7 @@ type Status struct {
 	Node          string      `json:"node"`
 	Ready         bool        `json:"ready"`
 	Reason        string      `json:"reason" doc:"why the node is not ready"`
+	ReasonCode    string      `json:"reason_code,omitempty" doc:"the reason_code with which the node rejects calls until it has joined a cluster"`
 	ClusterID     string      `json:"cluster_id"`
 	Generation    Fence       `json:"generation"`
 	Revision      uint64      `json:"revision"`
@@ -28,6 +29,7 @@ type Status struct {
 	Agents        uint64      `json:"agents"`
 	Members       []Member    `json:"members"`
 	Notes         []string    `json:"notes"`
+	Unreported    []string    `json:"unreported" doc:"the members that did not report their conditions to this node"`
 	Conditions    []Condition `json:"conditions"`
 
 	RetentionPausedUntil time.Time `json:"retention_paused_until,omitzero" doc:"when retention resumes after a restore; omitted if it is not paused"`
@@ -41,7 +43,7 @@ func OfStatus(s client.Status) Status {
 		Revision: uint64(s.Revision), MachineTime: s.MachineTime.UTC(), Leader: s.Leader, LeaderAddress: s.LeaderAddress,
 		Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, FeatureLevel: s.FeatureLevel,
 		StartedAt: s.StartedAt.UTC(), Agents: s.Agents, Members: All(s.Members, OfMember), Notes: append([]string{}, s.Notes...),
-		RetentionPausedUntil: s.RetentionPausedUntil,
+		RetentionPausedUntil: s.RetentionPausedUntil, ReasonCode: string(s.ReasonCode), Unreported: append([]string{}, s.Unreported...),
 		Conditions: All(s.Conditions, func(c client.Condition) Condition {
 			return Condition{Name: c.Name, Critical: c.Critical, Node: c.Node, Text: c.Text, Since: c.Since.UTC()}
 		}),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/oldtext"
 )
 
 // statusCodes maps Hawser codes to gRPC codes.
@@ -91,7 +92,7 @@ func ToStatus(err error, hint Leader) error {
 		return nil
 	}
 	code := CodeOf(err)
-	detail := &hawserv1.ErrorDetail{Code: uint32(code)}
+	detail := &hawserv1.ErrorDetail{Code: uint32(code), ReasonCode: new(string(hawser.ReasonOf(err)))}
 	switch e, _ := errors.AsType[*hawser.Error](err); {
 	case e != nil && e.Code == code:
 		detail.Op, detail.Key, detail.Message = e.Op, e.Key, messageOf(e)
@@ -202,8 +203,12 @@ func FromStatus(err error) error {
 			return &hawser.UnknownOutcomeError{RequestID: id}
 		}
 	}
+	reason := hawser.Reason(detail.GetReasonCode())
+	if detail.ReasonCode == nil {
+		reason = oldtext.Reason(code, detail.GetMessage())
+	}
 	return &hawser.Error{
-		Code: code, Op: detail.GetOp(), Key: detail.GetKey(), Msg: detail.GetMessage(), Err: contextCause(code),
+		Code: code, Reason: reason, Op: detail.GetOp(), Key: detail.GetKey(), Msg: detail.GetMessage(), Err: contextCause(code),
 	}
 }
 

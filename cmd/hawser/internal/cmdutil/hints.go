@@ -17,14 +17,11 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// msgTooManyClients is part of the error from a node that has reached its connection limit.
-const msgTooManyClients = "has as many clients as it may"
-
 // withCause prefixes the error of a call that no node executed with its cause: the connection
 // limit, a proxy or TLS. The cause would otherwise appear only at the end of a long message.
 // withCause returns nil if the cause is unknown.
 func withCause(err error, endpoints []string) error {
-	if strings.Contains(err.Error(), msgTooManyClients) {
+	if hawser.ReasonOf(err) == hawser.ReasonConnectionLimit {
 		return WithHint(fmt.Errorf("the node has reached its connection limit: %w", err),
 			"add more nodes to --endpoints, close unused clients, or raise the node's open file limit (ulimit -n, LimitNOFILE)")
 	}
@@ -122,17 +119,8 @@ func Suggest(c *cli.Context, command, name string, flags ...string) hawser.Sugge
 	return hawser.Suggest(command, []string{name}, flags...)
 }
 
-// msgNotInCluster is part of the error from a node that is waiting to bootstrap or join a cluster.
-const msgNotInCluster = "does not belong to a cluster yet"
-
-// msgNeedsLevel is part of the error for a call that is unavailable until an upgrade has finished.
-const msgNeedsLevel = "this needs feature level"
-
 // msgUnknownMethod is part of gRPC's error for a method that the node does not implement.
 const msgUnknownMethod = "unknown method"
-
-// msgNoLeader is part of the error from a node that cannot reach a majority.
-const msgNoLeader = "has no leader at the moment"
 
 // Explain adds advice for the user to the error of a call. It returns nil for nil.
 func Explain(err error, endpoints []string) error {
@@ -147,12 +135,12 @@ func Explain(err error, endpoints []string) error {
 		return WithHint(err, "set --%s or HAWSER_TOKEN_FILE to your token file; an administrator can create a token: hawser token create NAME", FlagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):
 		return WithHint(err, "--endpoints or HAWSER_ENDPOINTS contains nodes of another cluster; remove them, or select a cluster with --cluster or HAWSER_CLUSTER")
-	case errors.Is(err, hawser.ErrUnavailable) && (strings.Contains(err.Error(), msgNotInCluster) || strings.Contains(err.Error(), MsgAwaitsArchive)):
+	case errors.Is(err, hawser.ErrUnavailable) && isNodeWaiting(err):
 		return err // a node has responded, and the error explains what it is waiting for
-	case errors.Is(err, hawser.ErrUnavailable) && strings.Contains(err.Error(), msgNeedsLevel):
+	case errors.Is(err, hawser.ErrUnavailable) && hawser.ReasonOf(err) == hawser.ReasonFeatureLevel:
 		return WithHint(err, "\"hawser cluster members\" shows the version of each node")
 	case errors.Is(err, hawser.ErrUnavailable), errors.Is(err, hawser.ErrDeadline), errors.Is(err, context.DeadlineExceeded):
-		if strings.Contains(err.Error(), msgNoLeader) {
+		if hawser.ReasonOf(err) == hawser.ReasonNoLeader {
 			return WithHint(err, "\"hawser cluster status\" shows which nodes are down; read-only commands work without a leader if you add --%s", FlagStale)
 		}
 		if reason := withCause(err, endpoints); reason != nil {
@@ -164,13 +152,14 @@ func Explain(err error, endpoints []string) error {
 	return err
 }
 
-// MsgAwaitsArchive is part of the error from a node of a new cluster that is waiting for a restore.
-const MsgAwaitsArchive = "waits for its archive"
-
 // hasNodeReason reports whether a node has responded that it cannot serve requests, for example
 // because it has no leader. A longer timeout would not help in that case.
 func hasNodeReason(err error) bool {
-	return slices.ContainsFunc([]string{msgNotInCluster, msgNoLeader, MsgAwaitsArchive}, func(why string) bool {
-		return strings.Contains(err.Error(), why)
-	})
+	return isNodeWaiting(err) || hawser.ReasonOf(err) == hawser.ReasonNoLeader
+}
+
+// isNodeWaiting reports whether a node has responded that it waits for its cluster or for a restore.
+func isNodeWaiting(err error) bool {
+	waits := []hawser.Reason{hawser.ReasonStarting, hawser.ReasonNotInCluster, hawser.ReasonSecretDiffers, hawser.ReasonAwaitsArchive}
+	return slices.Contains(waits, hawser.ReasonOf(err))
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
@@ -144,10 +145,7 @@ func healthyReply(id string) reply {
 func TestReport_Findings(t *testing.T) {
 	slow := client.Condition{Name: "disk-slow", Node: "n2", Text: "its disk is slow"}
 	silent := func(id string) reply { return reply{address: id + ":7420", err: errors.New("refused")} }
-	waiting := func(why string) client.Status {
-		return client.Status{Reason: "this node does not belong to a cluster yet: " + why}
-	}
-	empty, starting := waiting("cluster c1 is already running at the peer addresses"), waiting("the node is starting")
+	empty, starting := client.Status{ReasonCode: hawser.ReasonNotInCluster}, client.Status{ReasonCode: hawser.ReasonStarting}
 	cutOff := func(r []reply) {
 		r[0].status.Conditions = []client.Condition{{Name: "member-silent", Node: "n3"}}
 		r[2].status.Conditions = []client.Condition{{Name: "leader-missing", Node: "n3", Critical: true}}
@@ -187,7 +185,7 @@ func TestReport_Findings(t *testing.T) {
 			r[2].status.Conditions = append(r[2].status.Conditions, client.Condition{Name: "secrets-differ", Node: "n3"})
 		}, []string{"secrets-differ n3"}, cmdutil.ExitFailure},
 		"a new node with another secret": {func(r []reply) {
-			r[2].status = client.Status{Reason: `node "n1" closed the connection instead of accepting our proof; its cluster secret probably differs`}
+			r[2].status = client.Status{ReasonCode: hawser.ReasonSecretDiffers}
 		}, []string{"secrets-differ"}, cmdutil.ExitFailure},
 		"a lost majority": {func(r []reply) {
 			r[0].status.Ready, r[1], r[2] = false, silent("n2"), silent("n3")

@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	fsmtable "github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/oldtext"
 )
 
 // lowDiskSpace is the free disk space below which a full disk may be the reason that a node exited.
@@ -153,7 +155,7 @@ func (e *report) checkNode(r reply) {
 	s, id := r.status, r.status.Self.ID
 	isLost := e.has("leader-missing", id)
 	switch {
-	case id == "" && strings.Contains(s.Reason, "cluster secret probably differs"): // this node could not join the cluster, so it cannot report the problem as a condition
+	case id == "" && s.ReasonCode == hawser.ReasonSecretDiffers: // this node could not join the cluster, so it cannot report the problem as a condition
 		e.add("secrets-differ", "", r.address+": "+s.Reason)
 	case id != "" && len(e.serving()) > 0 && s.ClusterID == e.ClusterID && (isLost || e.has("member-silent", id)):
 		e.drop(id, "leader-missing", "member-silent")
@@ -206,8 +208,8 @@ func (e *report) checkOutage(members []client.Member) {
 // isEmptyNode reports whether the node is waiting to bootstrap or join a cluster. A member that is
 // still starting also replies without an ID, but gives another reason.
 func (r *reply) isEmptyNode() bool {
-	_, why, isWaiting := strings.Cut(r.status.Reason, "does not belong to a cluster yet: ")
-	return r.status.Self.ID == "" && isWaiting && why != "the node is starting"
+	reason := r.status.ReasonCode
+	return r.status.Self.ID == "" && (reason == hawser.ReasonNotInCluster || reason == hawser.ReasonSecretDiffers)
 }
 
 // checkLeaderClock reports the leader's clock as wrong if the leader reports the same clock offset
@@ -224,10 +226,8 @@ func (e *report) checkLeaderClock() {
 		if at < 0 {
 			return
 		}
-		_, text, _ := strings.Cut(e.Findings[at].Problem, "differs from the leader's by ")
-		text, _, _ = strings.Cut(text, ":")
-		offset, err := time.ParseDuration(text)
-		if err != nil {
+		offset, ok := oldtext.ClockOffset(e.Findings[at].Problem)
+		if !ok {
 			return
 		}
 		others, offsets = append(others, m.ID), append(offsets, offset)

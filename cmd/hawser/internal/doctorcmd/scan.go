@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -69,7 +68,7 @@ func (e *report) scanAgents(c *cli.Context) {
 	switch {
 	case err == nil:
 		s.checkAgents(c.Context, namespaces)
-	case strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive):
+	case hawser.ReasonOf(err) == hawser.ReasonAwaitsArchive:
 		e.add("archive-awaited", "", "the nodes were started with --await-archive, and no archive has been restored yet")
 	case len(e.serving()) == 0:
 		s.skip(severityWarning, "tokens and agents", errors.New("no node is ready"))

@@ -33,7 +33,7 @@ func TestBackup_AwaitingRestore(t *testing.T) {
 				cfg.AwaitArchive, cfg.Backup = awaits, cluster.Backup{To: store, Every: time.Second}
 			}))
 			_, err := backupclient.Backup(t.Context(), c.Client(), backupstore.Directory(t.TempDir()), backupclient.BackupOptions{})
-			if (err != nil) != awaits || awaits && !strings.Contains(err.Error(), cmdutil.MsgAwaitsArchive) {
+			if (err != nil) != awaits || awaits && hawser.ReasonOf(err) != hawser.ReasonAwaitsArchive {
 				t.Errorf("awaits %v: backup now: %v", awaits, err)
 			}
 			time.Sleep(3 * time.Second) // virtual time
