@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import argparse
-import importlib
 import json
 import logging
 import os
@@ -17,14 +16,16 @@ from collections.abc import Iterator
 from typing import TextIO
 
 from .._base.errors import HawserError
+from .._base.monotonic import now
 from .._client.client import Hawser
 from .._leases.hold import TTL
-from . import control, inspection
+from . import check, control, inspection
 from .journal import PREFIX
+from .modules import load
 from .shutdown import SIGNAL_DELAY, Restarter, run_until_signal
 from .worker import GRACE, Worker
-from .workflow import AnyWorkflow, WorkflowFunction
 
+PROGRESS = 2.0  # seconds between two progress lines
 STATES = ("open", "sleeping", "waiting", "failed", "cancelling", "cancelled", "done")
 
 
@@ -47,13 +48,15 @@ def parser() -> argparse.ArgumentParser:
     )
     commands = root.add_subparsers(dest="command", required=True)
     worker = commands.add_parser("work", help="execute the runs of a module's workflows, including runs whose process died")
-    worker.add_argument("module", help="the module to import, named as for python -m")
     worker.add_argument("--threads", type=int, default=8, help="maximum number of concurrent runs (default: %(default)s)")
     worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
     worker.add_argument(
         "--grace", type=float, default=GRACE, help="seconds to let running steps finish after SIGTERM (default: 60)"
     )
-    worker.add_argument("--loop-per-run", action="store_true", help="give each async run its own event loop")
+    checker = commands.add_parser("check", help="replay unfinished runs against a module's code, without calling steps or writing")
+    for command in (worker, checker):
+        command.add_argument("module", help="the module to import, named as for python -m")
+        command.add_argument("--loop-per-run", action="store_true", help="give each async run its own event loop")
     listing = commands.add_parser("list", help="list unfinished runs and their open questions")
     listing.add_argument("prefix", nargs="?", default="", help="list only runs whose ids start with these path segments")
     listing.add_argument("--all", action="store_true", help="include runs that are done or cancelled")
@@ -85,6 +88,8 @@ def run(arguments: argparse.Namespace) -> None:
     """Run the command that the arguments name."""
     if arguments.command == "work":
         work(arguments.module, arguments.threads, arguments.ttl, arguments.grace, arguments.loop_per_run)
+    elif arguments.command == "check":
+        check_deploy(arguments.module, loop_per_run=arguments.loop_per_run)
     elif arguments.command == "list":
         show(arguments.prefix, arguments.all, arguments.state, arguments.tag)
     elif arguments.command == "status":
@@ -126,24 +131,30 @@ def report(run_ids: Iterator[str], if_none: str) -> None:
         sys.stderr.write(for_stream(sys.stderr, if_none + "\n"))
 
 
+def check_deploy(module: str, *, loop_per_run: bool) -> None:
+    """Print what a worker of a module would do with the unfinished runs. Exit with 1 if a run would ask or fail."""
+    load(module)
+    hawser = Hawser()
+    runs, findings, shown_at = check.unfinished(hawser), [], now()
+    sys.stderr.write(f"unfinished runs in namespace {hawser.namespace!r}: {len(runs)}\n")
+    try:
+        for finding in check.check_module(module, runs, loop_per_run=loop_per_run):
+            findings.append(finding)
+            if now() >= shown_at + PROGRESS:
+                shown_at = now()
+                sys.stderr.write(f"checked {len(findings)} of {len(runs)} runs\n")
+    finally:
+        write("".join(line + "\n" for line in check.summary(findings)))
+    if any(finding.verdict in (check.ASKS, check.FAILS) for finding in findings):
+        sys.exit(1)
+
+
 def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_run: bool = False) -> None:
     """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
         sys.exit(f"--threads must be at least 1, not {threads}")
     restarter = Restarter()
-    sys.path.insert(0, "")
-    try:
-        names = vars(importlib.import_module(module))
-    except ModuleNotFoundError as error:
-        if not error.name or not f"{module}.".startswith(f"{error.name}."):
-            raise  # the module exists, but imports a missing module
-        sys.exit(f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders")
-    found: dict[str, AnyWorkflow] = {}
-    for item in names.values():
-        if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item._declared) is not item._declared:
-            sys.exit(f"module {module!r} has two workflows named {item.full_name!r}; rename one with name=")
-    if not found:
-        sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
+    found = load(module)
     for workflow in found.values():
         workflow._loop_per_run |= any(name in workflow._names for name in restarter.isolated)
     worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)

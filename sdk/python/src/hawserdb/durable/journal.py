@@ -168,8 +168,10 @@ class Journal:
     is in flight are combined. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
     """
 
-    def __init__(self, own: Owned, load: Callable[[], Any] | None = None) -> None:
-        self.claim, self.clock = Claim(own), own._db._clock
+    is_copy = False  # the journal of a dry run, which must not write to the run's stream
+
+    def __init__(self, own: Owned, load: Callable[[], Any] | None = None, claim: Claim | None = None) -> None:
+        self.claim, self.clock = claim or Claim(own), own._db._clock
         found = (load or own.load)()
         check_is_run(own.name, found)
         if children := children_in(found):

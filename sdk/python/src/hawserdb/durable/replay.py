@@ -19,6 +19,8 @@ from .journal import Journal
 GRACE = 3.0  # seconds by which a replay may reach a recorded step later than the first execution did
 MAX_LEAD = 60  # the longest lead that is recorded, so that a changed program asks soon
 
+Commands = list[tuple[Step | Scope, Command]]
+
 
 class Replay:
     """The only caller of the engine. Any thread may use it."""
@@ -28,6 +30,8 @@ class Replay:
         code = Code(journal.code, functions.Finder().exists, functions.caller_has_line)
         self._engine = Engine(journal, code, Settings(GRACE, MAX_LEAD), secrets.token_hex(7), clock())
         self.root, self.shared = self._engine.root, self._engine.shared
+        self.intercept: Callable[[Step | Scope, Event, Commands], Commands] | None = None
+        """Gets each applied event under the lock, and returns the commands to execute. For the deploy check and for tests."""
 
     def open_scope(self, outer: str) -> Scope:
         """Return the scope for a new attempt of a step."""
@@ -38,7 +42,8 @@ class Replay:
         """Apply an event, and return the command for its scope, if there is one."""
         found = None
         with self._lock:
-            for target, command in self._engine.apply(subject, event, self._clock()):
+            commands = self._engine.apply(subject, event, self._clock())
+            for target, command in self.intercept(subject, event, commands) if self.intercept else commands:
                 if isinstance(target, Step):
                     target.op.caller.post(command)
                 else:

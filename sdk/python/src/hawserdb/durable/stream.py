@@ -35,7 +35,7 @@ class RunStream:
     def add_outside_steps(self, number: int, data: bytes) -> None:
         """Queue the n-th value that the workflow streams outside of its steps, unless an earlier execution has streamed it."""
         with self._journal.changing:
-            if number > self._count:
+            if number > self._count and not self._journal.is_copy:
                 self._unchecked.append(output := Output(self.writer, f"#{number}"))
                 output.has_chunks = True  # each value is a step, so it must not skip the pause as a step's first chunk does
                 output.add(data)
