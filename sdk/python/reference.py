@@ -42,7 +42,8 @@ APART = {
         f"durable/{name}"
         for name in ("__init__", "workflow", "decorator", "limit", "run", "handle", "inspection", "control", "aio")
     ),
-    "testing": ("testing",),
+    "testing": ("testing/__init__",),
+    "testing.workflows": ("testing/workflows",),
     "dev": ("dev",),
 }
 # The framework adapters, each with the files that define its public names.

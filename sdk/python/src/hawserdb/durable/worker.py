@@ -84,6 +84,8 @@ class Worker:
             for workflow in self._workflows
             for series in workflow._series.values()
         ]
+        self.on_begin: Callable[[Execution], object] = lambda _: None
+        """Called before each execution. The test kit sets it."""
         self.has_left_threads = False
         """Whether the worker gave up a run whose code is still running."""
 
@@ -245,6 +247,7 @@ class Worker:
             execution.draining, execution.signal_delay = self._draining, self._signal_delay
             if self._stopped.is_set():
                 journal.claim.linger = LINGER
+            self.on_begin(execution)
 
         def on_over(_: object) -> None:
             if job.is_abandoned:  # a hung step may block the job's thread forever

@@ -20,9 +20,9 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from ._base.errors import Unavailable
-from ._client.client import Hawser
-from .dev import binary
+from .._base.errors import Unavailable
+from .._client.client import Hawser
+from ..dev import binary
 
 PORTS = 60  # offset of the HTTP port from the port for Go clients
 STEP = 10  # offset between the ports of two nodes
@@ -46,11 +46,12 @@ class Server(Hawser):
 
 
 @contextlib.contextmanager
-def server(nodes: int = 1) -> Iterator[Server]:
+def server(nodes: int = 1, *, test_clock: bool = False) -> Iterator[Server]:
     """Run a temporary cluster on free local ports during a ``with`` block. Its data is deleted afterwards.
 
     Args:
         nodes: The number of nodes.
+        test_clock: Start the node with ``--test-clock``. That requires one node.
 
     Yields:
         A client of the cluster.
@@ -58,12 +59,12 @@ def server(nodes: int = 1) -> Iterator[Server]:
     Raises:
         Unavailable: The cluster exited before it was ready.
     """
-    program = binary()
+    command = [binary(), "dev", "--nodes", str(nodes), *(["--test-clock"] if test_clock else [])]
     for _ in range(20):
         base = _free_base(nodes)
         with (
             tempfile.TemporaryFile("w+") as log,
-            _running([program, "dev", "--nodes", str(nodes), "--base-port", str(base)], log) as dev,
+            _running([*command, "--base-port", str(base)], log) as dev,
         ):
             pids = _await_ready(dev)
             if pids is not None:

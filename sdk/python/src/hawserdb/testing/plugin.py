@@ -1,0 +1,28 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The pytest fixture ``hawser``. Enable it in ``conftest.py`` with ``pytest_plugins = ["hawserdb.testing.plugin"]``.
+
+The package declares no entry point, so pytest does not import it in other projects.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from . import server
+from .workflows import Kit
+
+
+@pytest.fixture
+def hawser(monkeypatch: pytest.MonkeyPatch) -> Iterator[Kit]:
+    """Start a node with a test clock, and make it the default of new clients. A clock never goes back, so tests share no node."""
+    for name in [name for name in os.environ if name.startswith("HAWSER_") and name != "HAWSER_BINARY"]:
+        monkeypatch.delenv(name)  # the settings of a real cluster
+    with server(test_clock=True) as node:
+        monkeypatch.setenv("HAWSER_URL", node.url)
+        with Kit() as kit:
+            yield kit

@@ -1,0 +1,176 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Tests of durable workflows, with real workers and a clock that skips their waits."""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+import json
+import math
+import threading
+import types
+from typing import TypeVar, cast
+
+from .._base.errors import Invalid
+from .._base.monotonic import now
+from .._base.wake import WAKE
+from .._client.client import Hawser
+from .._workers.queue import TOPIC
+from ..durable import inspection
+from ..durable.handle import AsyncRunHandle, RunHandle
+from ..durable.journal import PREFIX, WORKFLOW, wake_of
+from ..durable.workflow import AnyWorkflow, WorkflowFunction
+from ._worker import KitWorker
+
+R = TypeVar("R")
+
+TIMEOUT = 60.0  # real seconds
+MAX_SHOWN = 10  # runs in an error
+POLL = 0.005  # seconds
+
+
+class Kit(Hawser):
+    """The value of the pytest fixture ``hawser``: a client of a node with a test clock.
+
+    Its waits raise TimeoutError after ``timeout`` real seconds, and AssertionError if ``replay_always`` finds a difference.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._workers: list[KitWorker] = []
+        self._has_raised = False
+        self._jump(0)
+
+    def __exit__(self, *_: object) -> None:
+        for worker in self._workers:
+            worker.stop()
+        try:
+            for worker in self._workers:
+                worker.ended.result()
+        finally:
+            self.close()
+        self._raise_difference()
+
+    def worker(self, *workflows: types.ModuleType | AnyWorkflow, threads: int = 8, replay_always: bool = False) -> None:
+        """Start a worker in this process, where the test's mocks apply. It stops at the end of the test.
+
+        Args:
+            *workflows: Workflows, or modules that contain workflows.
+            threads: The maximum number of concurrent runs.
+            replay_always: Replay a run after every step, or after the last of its parallel steps.
+
+        Raises:
+            Invalid: An argument contains no workflow, or ``threads`` is less than 1.
+        """
+        found: list[AnyWorkflow] = []
+        for given in workflows:
+            items = vars(given).values() if isinstance(given, types.ModuleType) else [given]
+            if not (own := [item for item in items if isinstance(item, WorkflowFunction)]):
+                raise Invalid(f"{given!r} is neither a workflow nor an imported module with a workflow")
+            found += own
+        if not found or threads < 1:
+            raise Invalid("a worker needs at least one workflow and one thread")
+        self._workers.append(KitWorker(self, found, threads, replay_always=replay_always))
+
+    def now(self) -> datetime.datetime:
+        """Return the node's time, in UTC."""
+        return datetime.datetime.fromtimestamp(self._clock.read(), datetime.timezone.utc)
+
+    def until_idle(self, *, timeout: float = TIMEOUT) -> None:
+        """Wait until every run of the workers has ended, or waits for a time, a limit, a message or a person."""
+        self._settle(now() + timeout)
+
+    def advance(self, duration: float | datetime.timedelta, *, timeout: float = TIMEOUT) -> None:
+        """Move the clock forward by seconds or a ``timedelta``. The workers handle each timer on the way at its own time.
+
+        Raises:
+            Invalid: The duration is negative or not finite.
+        """
+        seconds, deadline = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration, now() + timeout
+        if not 0 <= seconds < math.inf:
+            raise Invalid(f"the duration must be finite and not negative, not {duration!r}")
+        due = self._settle(deadline)
+        while seconds > 0:  # only the jumps count, because the clock also runs while the workers work
+            seconds -= self._jump(min(due - self._clock(), seconds))
+            due = self._settle(deadline)
+
+    def result(self, run: RunHandle[R] | AsyncRunHandle[R], *, timeout: float = TIMEOUT) -> R:
+        """Move the clock from timer to timer until a run has ended, and return its result.
+
+        Raises:
+            RunFailed: The run has failed.
+            RunCancelled: The run was cancelled.
+            AssertionError: No timer is left, so the run needs an answer, a message or another worker.
+        """
+        deadline = now() + timeout
+        while True:
+            due = self._settle(deadline)
+            if inspection.status(run.id, hawser=self).state in ("done", "failed", "cancelled"):
+                return cast("R", inspection.result(run.id, hawser=self))
+            if due == math.inf:
+                raise AssertionError(f"run {run.id!r} cannot end without an answer, a message or a worker:{self._statuses()}")
+            self._jump(due - self._clock())
+
+    def _jump(self, seconds: float) -> float:
+        millis = math.ceil(1000 * max(seconds, 0))
+        self._transport.call("POST", "clock/advance", body=json.dumps({"by_ms": millis}).encode())
+        self._clock.read()
+        return millis / 1000
+
+    def _settle(self, deadline: float) -> float:
+        """Wait until the workers are idle, and return the time of the next timer."""
+        while now() < deadline:
+            if idle := self._idle_state():
+                _, pauses, is_limited = idle
+                due = min([*pauses, self._next_wake(), self._next_start() if is_limited else math.inf])
+                if self._idle_state() == idle and due > self._clock():
+                    self._raise_difference()
+                    return due
+            self._raise_difference()
+            threading.Event().wait(POLL)  # the test may have replaced time.sleep
+        raise TimeoutError(f"the workers are still busy at the end of the timeout:{self._statuses()}")
+
+    def _idle_state(self) -> tuple[int, list[float], bool] | None:
+        """Return the number of executions so far, the ends of the pauses, and whether a limit holds a run back; or None if busy."""
+        pauses = [due for worker in self._workers for due in worker.pauses()]
+        if None in pauses:
+            return None
+        queues = self.call("GET", "queues", query={"prefix": PREFIX[:-1]}).json()["queues"]
+        queues = [queue for queue in queues if self._has_worker(queue["topic"])]
+        if sum(queue["due"] + queue["running"] for queue in queues) != len(pauses):
+            return None
+        executions = sum(worker.executions for worker in self._workers)
+        return executions, sorted(filter(None, pauses)), any(queue["limited"] for queue in queues)
+
+    def _has_worker(self, topic: str | None) -> bool:
+        return any(topic in worker.topics for worker in self._workers)
+
+    def _next_wake(self) -> float:
+        """Return the first timer of a suspended run or a series. A parent's poll of its children is not a timer."""
+        times = [math.inf]
+        for found in self.agents(PREFIX[:-1]):
+            labels = found.version.labels if found.version else {}
+            if self._has_worker(labels.get(WORKFLOW)) and 0 < wake_of(labels) < math.inf and not found.owner:
+                waits = self.agent(found.name).load().get("waits")
+                times.append(waits.get("until", math.inf) if waits else wake_of(labels))
+            elif self._has_worker(labels.get(TOPIC)) and WAKE in labels:
+                times.append(int(labels[WAKE]) / 1000)
+        return min(times)
+
+    def _next_start(self) -> float:
+        """Return the next time at which a rate may allow a start. The node does not report that time."""
+        rates, moment = [rate for worker in self._workers for rate in worker.rates], self._clock()
+        after_retry = moment + min((interval for _, interval in rates), default=math.inf)
+        return min((began + interval for began, interval in rates if began + interval > moment), default=after_retry)
+
+    def _statuses(self) -> str:
+        return "".join(f"\n{status}" for status in itertools.islice(inspection.list(hawser=self), MAX_SHOWN))
+
+    def _raise_difference(self) -> None:
+        """Raise the first difference of a test, once."""
+        found = [text for worker in self._workers for text in worker.differences]
+        if found and not self._has_raised:
+            self._has_raised = True
+            raise AssertionError(found[0])
