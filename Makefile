@@ -63,6 +63,12 @@ build: ## build bin/hawser
 demo: build ## build, kill a leader and an agent's owner, and verify every version (STATES=dir for real states)
 	bin/hawser demo $(if $(STATES),--states '$(STATES)')
 
+.PHONY: chat-ai-sdk
+chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
+	cd sdk/typescript && npm ci --no-audit --no-fund && npm run prepack
+	cd sdk/typescript-ai-sdk && npm ci --no-audit --no-fund && npm run prepack
+	cd sdk/typescript-ai-sdk && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/examples/chat/main.js
+
 test: ## run the quick tests of every package
 	@bash .ci/test quick
 

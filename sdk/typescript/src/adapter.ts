@@ -25,6 +25,10 @@ export {
   Remembered,
   savable,
   segmentOf,
+  streamPosition,
   textOfId,
   textOfSegment,
 } from "./adapters/shared.js";
+export { invalid } from "./base/errors.js";
+export { scrub } from "./base/scrub.js";
+export { isTransient } from "./base/transient.js";

@@ -12,7 +12,7 @@ import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
-const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may have no recorded declarations yet
+const unreleased = ["typescript-ai-sdk", "typescript-mastra", "typescript-workflow"]; // packages that may have no recorded declarations yet
 const separator = /^\/\/ file (.*)\n/m;
 
 /** Returns the paths of the declaration files below a folder. */

@@ -10,6 +10,7 @@ ROOT = pathlib.Path(__file__).parents[4]
 PAGE = "docs/reference/adapters.md"
 MANIFESTS = (
     "sdk/python/pyproject.toml",
+    "sdk/typescript-ai-sdk/package.json",
     "sdk/typescript-langgraph/package.json",
     "sdk/typescript-sessions/package.json",
     "sdk/typescript-workflow/package.json",

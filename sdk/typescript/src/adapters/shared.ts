@@ -6,6 +6,7 @@
 import { HawserError, hasCode } from "../base/errors.js";
 import { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
+import { position } from "../store/stream-reader.js";
 import { timeFor } from "../transport/http.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
@@ -147,4 +148,9 @@ export class Recent<T extends Remembered> {
     }
     return found;
   }
+}
+
+/** Returns a value for the option `after` of `followStream`, with which any process reads all events from now on. */
+export function streamPosition(agent: Agent): Promise<string | undefined> {
+  return position(agent);
 }

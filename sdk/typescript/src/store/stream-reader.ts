@@ -79,6 +79,27 @@ export async function* followStream(agent: Handle, options: FollowStreamOptions)
   }
 }
 
+/**
+ * Returns the id after which an agent's future events follow. If the connection breaks first, it returns `undefined`,
+ * which makes a reader start at the oldest event.
+ */
+export async function position(agent: Handle): Promise<string | undefined> {
+  const closing = new AbortController();
+  const answer = await agent.db.call("GET", `streams/${agent.name}`, {
+    query: { after: "now" },
+    signal: closing.signal,
+    silence,
+  });
+  try {
+    for await (const { id } of serverEvents(answer)) if (id !== undefined) return id;
+  } catch (error) {
+    if (error instanceof HawserError && error.retry === "never") throw error;
+  } finally {
+    closing.abort();
+  }
+  return undefined;
+}
+
 /** Requests a signed URL that is valid for `options.ttl` ms. */
 export async function signStream(agent: Handle, options: { ttl?: number }): Promise<StreamURL> {
   if (typeof options !== "object") throw invalid("signStream takes an options object; write signStream({ ttl: ms })");
