@@ -24,6 +24,7 @@ class Invariant(enum.Enum):
     STREAMS = 10
     RESTORES = 11
     COST = 12
+    VERDICTS = 13
 
 
 class Violation(Exception):
