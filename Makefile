@@ -230,7 +230,7 @@ rpm: # build the .rpm for this machine into dist/
 image: # build the container image of the program, for this machine
 	$(PYTHON) deploy/packaging/images.py hawser
 
-# flit writes its wheel with mode 0600, and other users, as in a container, must be able to install it.
+# Whatever the umask is, other users, as in a container, must be able to install the wheels.
 wheel: # build the Python package, and the program hawser in a package for this machine, into dist/
 	$(PYTHON) -m pip wheel --no-deps --wheel-dir '$(DIST)' ./sdk/python ./sdk/python/server
 	chmod 644 '$(DIST)'/hawserdb*.whl

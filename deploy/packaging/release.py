@@ -48,9 +48,7 @@ def library_wheel(folder: Path) -> Path:
     """Build the wheel of the Python package, and return it."""
     source = CHECKOUT / "sdk/python"
     run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", folder, source, SOURCE_DATE_EPOCH=str(committed()))
-    wheel = folder / f"hawserdb-{version()}-py3-none-any.whl"
-    wheel.chmod(0o644)  # flit writes it with mode 0600
-    return wheel
+    return folder / f"hawserdb-{version()}-py3-none-any.whl"
 
 
 def chart(folder: Path) -> Path:
