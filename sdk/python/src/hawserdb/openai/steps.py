@@ -75,10 +75,10 @@ def recorded_model(steps: Steps, model: Model) -> Model:
     async def get_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> ModelResponse:  # noqa: A002
         async def ask(*_: Any) -> Any:
             if steps.stream:
-                events = write_text(model.stream_response(system_instructions, input, *args, **kwargs))
+                events = write_text(model.stream_response(system_instructions, _paired(input), *args, **kwargs))
                 answer = await collect(events, args[0] if args else kwargs.get("model_settings"))
             else:
-                answer = await model.get_response(system_instructions, input, *args, **kwargs)
+                answer = await model.get_response(system_instructions, _paired(input), *args, **kwargs)
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
@@ -95,7 +95,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             nonlocal is_live
             is_live = True
             events: list[Any] = []
-            source = model.stream_response(system_instructions, input, *args, **kwargs)
+            source = model.stream_response(system_instructions, _paired(input), *args, **kwargs)
             async for event in write_text(source) if steps.stream else source:
                 _join(events, _plain(event))
                 if event.type != "response.completed":  # the agent acts on that event, so it has to be recorded first
@@ -118,6 +118,28 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
     # The copy keeps its class, by which the SDK chooses settings.
     return compat.with_methods(copy.copy(model), get_response=get_response, stream_response=stream_response)
+
+
+def _paired(items: Any) -> Any:
+    """Move each tool result before the first user message that follows its call, because OpenAI's API rejects a split pair.
+
+    A session has such a pair if another run has added a turn while the call was waiting for approval.
+    """
+    if not isinstance(items, list):
+        return items
+    turns: list[list[Any]] = [[]]
+    open_calls: dict[str, list[Any]] = {}  # the turn of each call without a result
+    for item in items:
+        fields = item if isinstance(item, dict) else {}
+        if fields.get("role") == "user":
+            turns.append([])
+        turn, kind, call_id = turns[-1], fields.get("type") or "", fields.get("call_id")
+        if call_id and kind.endswith("_call"):
+            open_calls[call_id] = turn
+        elif call_id and kind.endswith("_call_output"):
+            turn = open_calls.pop(call_id, turn)
+        turn.append(item)
+    return [item for turn in turns for item in turn]
 
 
 def _plain(part: Any) -> Any:

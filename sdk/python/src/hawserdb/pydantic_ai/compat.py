@@ -118,6 +118,12 @@ def run_scope(model: Any) -> contextlib.AbstractAsyncContextManager[object]:
     return scope
 
 
+def adopt_saved(record: Any, entries: Any, saved_record: Any, saved_entries: list[Any]) -> None:
+    """Give the arguments of ``write_record`` the ids that were stored. ``save`` passes those ids on to its caller."""
+    object.__setattr__(record, "revision", saved_record.revision)
+    entries[:] = saved_entries
+
+
 # The state of a run
 
 

@@ -14,8 +14,10 @@ import dataclasses
 import itertools
 import json
 from collections.abc import Callable, Iterator, Sequence
+from typing import Any
 
 from pydantic import TypeAdapter
+from pydantic_ai import AgentRunResult, Conversation
 from pydantic_ai.conversation_store import (
     ConversationConflict,
     ConversationDetails,
@@ -31,6 +33,7 @@ from .._adapters.label import labels_of, text_in
 from .._base.errors import Invalid
 from .._client.aio import _call
 from .._client.client import Hawser, client_of
+from . import compat, store_steps
 
 RECORD = TypeAdapter(ConversationRecord)
 LABEL = "conversation"
@@ -55,10 +58,22 @@ class HawserConversationStore(ConversationStore):
     def _lines(self, conversation_id: str) -> Lines:
         return self._open[name_of(self._prefix, conversation_id)]
 
+    async def load(self, conversation_id: str, *, limit: int | None = None, scope: str | None = None) -> Conversation | None:
+        """Return a conversation, or None. In a coroutine workflow, outside of its steps, a replay gets the same revision."""
+        with store_steps.recording():
+            return await super().load(conversation_id, limit=limit, scope=scope)
+
+    async def save(self, conversation: Conversation | AgentRunResult[Any], *, scope: str | None = None) -> list[ConversationEntry]:
+        """Save a conversation, and return its new entries. In a coroutine workflow, outside of its steps, it saves only once."""
+        with store_steps.recording():
+            return await super().save(conversation, scope=scope)
+
     async def read_record(self, conversation_id: str) -> ConversationRecord | None:
         """Return the record of a conversation, or None if it does not exist."""
         _last_read.set(conversation_id)
-        return await _call(lambda: _record_in(self._lines(conversation_id).read(), conversation_id))
+        lines = self._lines(conversation_id)
+        last = await store_steps.step(f"{self._prefix}/{conversation_id}: read", lambda: _call(lambda: (lines.read() or [])[-1:]))
+        return _record_in(last, conversation_id)
 
     async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
         """Return the records of one scope or of all scopes, most recently saved first."""
@@ -97,8 +112,29 @@ class HawserConversationStore(ConversationStore):
         self, record: ConversationRecord, *, new_entries: Sequence[ConversationEntry] = (), expected_revision: str | None
     ) -> None:
         """Save a record with its new entries atomically, if the stored record has ``expected_revision``."""
-        parent = new_entries[0].parent_id if new_entries else record.head_id
         added = [_entry_line(entry) for entry in new_entries]
+        if not store_steps.is_recording():
+            return await _call(self._write, record, added, expected_revision)
+
+        async def prepare() -> list[bytes]:
+            return [*added, line_of(RECORD.dump_python(record, mode="json"))]
+
+        # Each replay generates other ids. The first ids are recorded, so that a repeated write recognizes its own result.
+        name = f"{self._prefix}/{record.conversation_id}"
+        *entries, last = await store_steps.step(f"{name}: prepare", prepare)
+        first = RECORD.validate_python(json.loads(last))
+
+        def write() -> None:
+            lines = self._lines(record.conversation_id).read() or []
+            stored = _record_in(lines)
+            if not (stored and (stored.revision == first.revision or (entries and entries[-1] in lines))):
+                self._write(first, entries, expected_revision)
+
+        await store_steps.step(f"{name}: write", lambda: _call(write))
+        return compat.adopt_saved(record, new_entries, first, list(map(_entry_in, entries)))
+
+    def _write(self, record: ConversationRecord, added: list[bytes], expected_revision: str | None) -> None:
+        parent = json.loads(added[0])["parent_id"] if added else record.head_id
 
         def edit(stored: ConversationRecord | None, entries: list[bytes]) -> ConversationRecord | None:
             if (stored.revision if stored else None) != expected_revision:
@@ -111,7 +147,7 @@ class HawserConversationStore(ConversationStore):
             entries += added
             return dataclasses.replace(record, title=stored.title, metadata=stored.metadata) if stored else record
 
-        await _call(self._change, record.conversation_id, edit)
+        self._change(record.conversation_id, edit)
 
     async def write_details(
         self,
