@@ -40,3 +40,19 @@ def shown(events):
         elif event.type == "chunk":
             chunks.append(event)
     return "".join(chunk.value for chunk in chunks)
+
+
+def remaining(agent, is_last=None):
+    """Return the values that remain after all resets, up to a value or to the end."""
+    chunks = []
+    with agent.follow_stream() as reader:
+        (timer := threading.Timer(LIMIT, reader.close)).start()
+        try:
+            for event in reader:
+                chunks = [chunk for chunk in chunks if event.type != "reset" or chunk.step != event.step]
+                chunks += [event] * (event.type == "chunk")
+                if (event.type == "chunk" and is_last(event.value)) if is_last else event.type == "end":
+                    return [chunk.value for chunk in chunks]
+        finally:
+            timer.cancel()
+    raise AssertionError(f"the stream has only {trace(chunks)}")

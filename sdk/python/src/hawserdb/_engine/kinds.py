@@ -18,6 +18,10 @@ MISMATCH = "mismatch"  # a record may belong to another call
 CHANGED = "changed"  # the code differs from the records; the field "missing" may list steps that it has not reached
 CONTEXT = "context"  # a repeated tool may have changed its agent's context twice
 LASTING = ("kind", "missing")  # the fields that stay with the answer, also in gateway/answer.go
+MISMATCH_ADVICE = (
+    "If the code has not changed, the likely cause is a load or another read outside of a step: "
+    "it returns newer data in a replay. Move that read into a step."
+)
 
 
 def kind_of(question: str, record: Mapping[str, Any]) -> str:
@@ -33,6 +37,11 @@ def is_failure(question: str, record: Mapping[str, Any]) -> bool:
 def open_failure(questions: Mapping[str, Mapping[str, Any]]) -> str:
     """Return the open question that asks whether to retry the run, or an empty string."""
     return next((text for text, record in questions.items() if "answer" not in record and is_failure(text, record)), "")
+
+
+def advice_for(questions: Mapping[str, Mapping[str, Any]]) -> str:
+    """Return the likely cause of the open questions, or an empty string. The text of a question is its key, and must not change."""
+    return MISMATCH_ADVICE if any("answer" not in one and one.get("kind") == MISMATCH for one in questions.values()) else ""
 
 
 def reason_of(question: str, record: Mapping[str, Any]) -> str:

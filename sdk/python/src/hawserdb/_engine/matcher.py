@@ -59,7 +59,7 @@ class Matcher(Scope):
         name, branches = name_of_question(asked.question), self._identities.branches
         fields = branches.locate(asked.previous, is_side=asked.is_side)
         if name not in self.journal.about.get("asked", ()):
-            self.journal.note_asked(name, without(fields, "lead"))
+            self.journal.note_asked(name, without(fields, "lead") | ({"step": self.outer} if self.outer else {}))
         self.reach(name, fields["lead"], is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
         self._advance(None)

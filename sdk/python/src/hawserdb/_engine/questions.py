@@ -1,12 +1,20 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Withdraws the open questions that the program no longer asks."""
+"""Keeps the questions of different steps apart, and withdraws those that the program no longer asks."""
 
 from __future__ import annotations
 
-from .journal import is_answered, name_of_question, only
+from .journal import Journal, is_answered, name_of_question, only
 from .scope import Shared
+
+
+def text_in_step(journal: Journal, text: str, outer: str) -> str:
+    """Return the text of a question. It names its step if another step has asked the same, so that they share no answer."""
+    entry = journal.about.get("asked", {}).get(name_of_question(text))  # formats before 4 have no entries
+    if entry is None or entry.get("step", "") == outer:
+        return text
+    return f"{text} (in step {outer!r})" if outer else f"{text} (in the workflow)"
 
 
 def withdraw_unreached(shared: Shared) -> None:

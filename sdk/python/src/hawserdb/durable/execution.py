@@ -109,6 +109,7 @@ class Execution:
         self.lock = threading.Condition()  # guards the collections below
         self.streamed = 0  # the number of values that the program has streamed outside of steps
         self.halves = Halves()  # of the strings outside of steps
+        self.unannounced: dict[str, bytes] = {}  # the chunks of open questions, by id; the journal's lock guards them
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""
         self.signal_delay = 0.0  # seconds by which a shutdown may become known after an error that it caused

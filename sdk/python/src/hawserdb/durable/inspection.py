@@ -89,6 +89,8 @@ class RunStatus:
     """The number of messages that it has never received, if it is done or cancelled."""
     tags: tuple[str, ...] = ()
     """Its tags, sorted."""
+    advice: str = ""
+    """The likely cause and its remedy, if a replay differs from the records."""
 
     def __str__(self) -> str:
         head = f"run {self.id!r} of {self.workflow} is {self.state}"
@@ -102,6 +104,8 @@ class RunStatus:
     def _asked(self) -> Iterator[str]:
         for text, choices in self.questions.items():
             yield f"{text} ({', '.join(map(str, choices))})" if choices else text
+        if self.advice:
+            yield self.advice
 
 
 def status(id: str, *, hawser: Hawser | None = None) -> RunStatus:  # noqa: A002
@@ -222,6 +226,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
         steps=shown,
         tags=version.tags,
         unread=buffered + _count_inbox(agent) if state in (DONE, CANCELLED) else 0,
+        advice=kinds.advice_for(found.get("questions", {})),
     )
 
 

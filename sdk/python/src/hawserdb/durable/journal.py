@@ -51,7 +51,8 @@ PARENT = "hawser.parent"  # the label of a finished child; retention keeps the c
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
 TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
-STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached", "asked")
+ANNOUNCED = "announced"  # the field with the questions that the output stream contains
+STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached", "asked", ANNOUNCED)
 """The fields that are stored before the steps. Only the journal may change them."""
 SHORT_ATTEMPT = 0.1  # seconds for which the record of a running attempt may remain unsaved, apart from the monitor's tick
 MAX_BUFFERED = 200  # messages that move from the inbox into the state before the workflow receives them
@@ -191,6 +192,8 @@ class Journal:
         self.id = own.name.removeprefix(PREFIX)
         self.code = ""
         """The digest of the file of the workflow that executes the run."""
+        self.streams_questions = False
+        """Whether that workflow announces its questions in the output stream."""
         self.changing = threading.RLock()
         """Held during changes that a save must contain either all or none of."""
         self.consumed: list[int] = []
@@ -373,6 +376,14 @@ class Journal:
         """Add fields to the entry of a question in ``about["asked"]``, which outlasts the question's answer."""
         with self.changing:
             self.about.setdefault("asked", {}).setdefault(name, {}).update(fields)
+            self._is_first_stale = True
+
+    def note_announced(self, question_id: str, kind: str) -> None:
+        """Record the last announcement of a question. An empty kind removes the entry."""
+        with self.changing:
+            self.about.setdefault(ANNOUNCED, {})[question_id] = kind
+            if not kind:
+                del self.about[ANNOUNCED][question_id]
             self._is_first_stale = True
 
     def forget(self, question: str) -> None:

@@ -21,6 +21,7 @@ from .._base.monotonic import now
 from .._engine import kinds
 from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
+from . import announce
 from .children import cancel_abandoned
 from .claim import log
 from .execution import TICK, Execution
@@ -93,6 +94,7 @@ def resume(
     if execution.awaited or execution.is_waiting or execution.wake < math.inf:
         withdraw_unreached(execution.replay.shared)
     with contextlib.suppress(OwnershipLost):
+        announce.settle(execution)
         if execution.awaited and not execution.is_waiting:
             execution.mailbox.suspend(execution.awaited, execution.wake)
         else:
@@ -100,6 +102,8 @@ def resume(
             journal.save(status, execution.wake, is_last=not execution.error)
         if execution.is_waiting:
             log.info("run %r is waiting for an answer: %s", execution.id, " | ".join(journal.open_questions()))
+            if advice := kinds.advice_for(journal.questions):
+                log.warning("run %r differs from its records. %s", execution.id, advice)
         elif execution.wake < math.inf and not execution.awaited:
             log.info("run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock())
     raise execution.error or Stopped
@@ -210,8 +214,9 @@ def _succeed(execution: Execution, result: Any) -> None:
         journal.about["cleanup"] = False
         return journal.save(CANCELLED)
     kept = execution.values.pack("result", result, "the result of the run")
-    journal.about |= kept
     withdraw_unreached(execution.replay.shared)
+    announce.settle(execution)
+    journal.about |= kept
     try:
         journal.save(DONE, is_last=True)
     except TooLarge:
@@ -224,5 +229,5 @@ def _fail(execution: Execution, error: BaseException) -> None:
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
     reason = describe(error).removesuffix(f". {RunFailed.advice}")  # the advice is for the other run, not for this one
-    journal.ask(kinds.FAILED, failure_question(reason[:MAX_REASON]), ["again"], reason=reason[:MAX_REASON])
+    journal.ask(kinds.FAILED, failure_question(reason[:MAX_REASON].removesuffix(".")), ["again"], reason=reason[:MAX_REASON])
     journal.save(WAITING)

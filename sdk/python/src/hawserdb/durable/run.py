@@ -22,8 +22,9 @@ from .._engine import kinds
 from .._engine.events import Asked
 from .._engine.journal import is_answered, name_of_question
 from .._engine.operation import Deadline, Kind
+from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
-from . import stream
+from . import announce, stream
 from .async_steps import AsyncStep, Scheduler
 from .callee import Callee
 from .children import ChildCall, ChildStart, ChildWait
@@ -181,7 +182,9 @@ class Run:
     def _sleep(self, until: When, key: str) -> StepCall:
         return _waiting(Kind.SLEEP, f"(sleep {key})" if key else SLEEP, is_keyless=not key, deadline=_deadline_of(until))
 
-    def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
+    def ask(
+        self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None, data: Any = None
+    ) -> Any:
         """Ask a person, and return the answer. While the run waits, it needs no process.
 
         People answer in the console or with ``python -m hawserdb.durable answer``, and programs with
@@ -189,11 +192,12 @@ class Run:
 
         Args:
             question: The text, which also identifies the question. A text that is used again is a new
-                question, which ends with ``#2``.
+                question, which ends with ``#2``, or with the key of the step around it.
             choices: The allowed answers. By default any value is allowed.
             timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
                 run first reached the question.
             default: The answer after the timeout.
+            data: A JSON value for readers of the output stream, if the workflow has ``stream_questions=True``.
 
         Returns:
             The answer.
@@ -201,7 +205,7 @@ class Run:
         Raises:
             Invalid: A choice or the default cannot be recorded, or ``timeout`` is out of range.
         """
-        return self._ask(self._number(question), choices, timeout, default)
+        return self._ask(self._number(question), choices, timeout, default, data)
 
     def _number(self, question: str) -> str:
         """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
@@ -209,15 +213,24 @@ class Run:
         with self._execution.journal.changing:
             return printable(scope.number_question(str(question)))
 
-    def _ask(self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None) -> Any:
+    def _ask(
+        self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None, data: Any = None
+    ) -> Any:
         execution, deadline = self._execution, _timeout_of(timeout)
         scope, is_side = execution.scope(), execution.is_side(branch_of_caller())
-        execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side))
+        with execution.journal.changing:
+            question = text_in_step(execution.journal, question, scope.outer)
+            execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side))
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):
             raise Unwound
-        return execution.ask(kinds.PROGRAM, question, choices, deadline=deadline, default=default)
+        try:
+            return execution.ask(kinds.PROGRAM, question, choices, deadline=deadline, default=default)
+        finally:
+            if execution.journal.streams_questions and question in execution.journal.questions:
+                offered = [execution.values.pack("answer", choice, "a choice")["answer"] for choice in choices]
+                announce.reached(execution, question, data, offered)
 
     def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
         """Wait for the run's next message, and return it. While the run waits, it needs no process.
@@ -331,9 +344,9 @@ class Run:
 
         return remove
 
-    def _allows(self, question: str) -> bool:
+    def _allows(self, question: str, data: Any) -> bool:
         """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
-        return bool(self._ask(printable(question), ["yes", "no"]) == "yes")
+        return bool(self._ask(printable(question), ["yes", "no"], data=data) == "yes")
 
     def _is_in_old_part(self) -> bool:
         """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
@@ -476,12 +489,14 @@ class AsyncRun:
         """Wait for a time, while other steps continue. See :meth:`durable.Run.sleep` for parameters and errors."""
         await self.sync._perform_async(self.sync._sleep(until, key))
 
-    async def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
+    async def ask(
+        self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None, data: Any = None
+    ) -> Any:
         """Ask a person, and return the answer. See :meth:`durable.Run.ask` for parameters and errors."""
         question = self.sync._number(question)
         self.sync._scheduler().record_cancellations()
         try:
-            return self.sync._ask(question, choices, timeout, default)
+            return self.sync._ask(question, choices, timeout, default, data)
         except Unwound:  # other branches register their cleanup first, so end as a new operation does
             return await self.sync._perform_async(_waiting(Kind.STEP, name_of_question(question), is_keyless=False))
 

@@ -26,6 +26,8 @@ class RunStream:
         self.writer = StreamWriter(self._owner, journal.claim.linger)
         self._count: int = journal.about.get(STREAMED, 0)  # the values outside of steps that were stored or are queued
         self._unchecked: list[Output] = []  # those that are queued
+        self.announcing: list[tuple[Output, str, str]] = []
+        """The queued announcements, each with the id of its question and its kind. The journal's lock guards the list."""
 
     def _owner(self) -> Agent:
         with blocking():
@@ -47,11 +49,18 @@ class RunStream:
         journal = self._journal
         with journal.changing:
             count, outputs, self._unchecked = self._count, self._unchecked, []
+            announcing = [*self.announcing]
         with blocking():
             block(self.writer.flush())
         with journal.changing:
             if STREAMED in journal.about:
                 journal.about[STREAMED] = max(journal.about[STREAMED], count)
+            for output, question_id, kind in announcing:
+                if (output, question_id, kind) in self.announcing:  # a concurrent flush may have recorded it
+                    self.announcing.remove((output, question_id, kind))
+                    outputs.append(output)
+                    if not output.error:
+                        journal.note_announced(question_id, kind)
         if (error := next((output.error for output in outputs if output.error), None)) and not isinstance(error, OwnershipLost):
             log.warning("run %r cannot store the values that it has streamed outside of its steps: %s", journal.id, error)
 

@@ -91,6 +91,7 @@ class WorkflowFunction(Callee[P, R]):
         priority: int = 0,
         limit: int | Limit | None = None,
         loop_per_run: bool = False,
+        stream_questions: bool = False,
     ) -> None:
         if not callable(function):
             raise TypeError(
@@ -101,6 +102,7 @@ class WorkflowFunction(Callee[P, R]):
         if not isinstance(priority, int) or not (isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)):
             raise Invalid(f"priority must be an integer and limit a positive integer or a Limit, not {priority!r} and {limit!r}")
         self._priority, self._loop_per_run = priority, loop_per_run
+        self._streams_questions = stream_questions
         self._max_per_worker = limit if isinstance(limit, int) else None
         self._limit = limit if isinstance(limit, Limit) else None
         self.__doc__ = function.__doc__
@@ -464,7 +466,7 @@ class WorkflowFunction(Callee[P, R]):
         propagate_cancellation(journal)
         if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
             runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
-            journal.code = self._code[:8]
+            journal.code, journal.streams_questions = self._code[:8], self._streams_questions
             resume(self._function, journal, on_begin, runner, retry=retry)
 
 
@@ -505,6 +507,7 @@ def workflow(
     priority: int = 0,
     limit: int | Limit | None = None,
     loop_per_run: bool = False,
+    stream_questions: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
 def workflow(
@@ -514,10 +517,16 @@ def workflow(
     priority: int = 0,
     limit: int | Limit | None = None,
     loop_per_run: bool = False,
+    stream_questions: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
 def workflow(
-    *, name: str | None = None, priority: int = 0, limit: int | Limit | None = None, loop_per_run: bool = False
+    *,
+    name: str | None = None,
+    priority: int = 0,
+    limit: int | Limit | None = None,
+    loop_per_run: bool = False,
+    stream_questions: bool = False,
 ) -> Marker: ...
 def workflow(
     function: Callable[..., Any] | None = None,
@@ -526,6 +535,7 @@ def workflow(
     priority: int = 0,
     limit: int | Limit | None = None,
     loop_per_run: bool = False,
+    stream_questions: bool = False,
 ) -> WorkflowFunction[..., Any] | Marker:
     """Mark a function of a module as a workflow, which is run durably.
 
@@ -553,6 +563,7 @@ def workflow(
             :class:`durable.Limit`, which holds across all workers.
         loop_per_run: Give each run an event loop of its own, instead of the loop that the worker's runs
             share. Use it for a coroutine function that blocks, and that shares no async client with other runs.
+        stream_questions: Announce each question of the workflow, and its answer, as an object in the run's output stream.
 
     Returns:
         The workflow, which has ``start`` and ``run``.
@@ -561,8 +572,8 @@ def workflow(
         Invalid: An option is out of range.
     """
     if function is None:
-        return lambda function: WorkflowFunction(function, name, priority, limit, loop_per_run)
-    return WorkflowFunction(function, name, priority, limit, loop_per_run)
+        return lambda function: WorkflowFunction(function, name, priority, limit, loop_per_run, stream_questions)
+    return WorkflowFunction(function, name, priority, limit, loop_per_run, stream_questions)
 
 
 def _code_of(function: Callable[..., Any]) -> str:

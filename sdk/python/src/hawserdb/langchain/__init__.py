@@ -16,6 +16,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
+from .._adapters.approval import tool_call
 from .._adapters.context import TrackedStep, ignores_instructions
 from .._adapters.text_stream import StepText
 from .._base.extra import extra
@@ -93,7 +94,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
-        if request.tool_call["name"] in self._ask and not self._sync._allows(_question(request)):
+        if request.tool_call["name"] in self._ask and not self._sync._allows(*_question(request)):
             return _refusal(request)
         step = self._tracked(self._sync, f"tool {request.tool_call['name']!r}", request)
         return _result(step.call(_key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]))
@@ -104,7 +105,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def call(_: Any) -> Any:
             return _plain(await handler(request))
 
-        if request.tool_call["name"] in self._ask and not self._async.sync._allows(_question(request)):
+        if request.tool_call["name"] in self._ask and not self._async.sync._allows(*_question(request)):
             return _refusal(request)
         step = self._tracked(self._async, f"tool {request.tool_call['name']!r}", request)
         return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
@@ -227,9 +228,10 @@ def _key(request: ToolCallRequest) -> str:
     return f"{request.tool_call['name']} {request.tool_call['id']}"
 
 
-def _question(request: ToolCallRequest) -> str:
+def _question(request: ToolCallRequest) -> tuple[str, dict[str, Any]]:
     call = request.tool_call
-    return f"The agent wants to call {call['name']} with {json.dumps(call['args'])} ({call['id']}). Allow it?"
+    text = f"The agent wants to call {call['name']} with {json.dumps(call['args'])} ({call['id']}). Allow it?"
+    return text, tool_call(call["name"], call["args"], call["id"])
 
 
 def _refusal(request: ToolCallRequest) -> ToolMessage:

@@ -12,6 +12,7 @@ from typing import Any, cast
 
 from agents import Agent, RunConfig, Runner, RunResult, RunResultStreaming, RunState, StreamEvent, TResponseInputItem
 
+from .._adapters.approval import tool_call
 from ..durable import AsyncRun
 from .recorder import Recorder
 from .steps import Steps
@@ -109,7 +110,7 @@ async def _ask(run: AsyncRun, result: RunResult | RunResultStreaming) -> RunStat
             call = item.raw_item if isinstance(item.raw_item, dict) else item.raw_item.model_dump(mode="json", exclude_none=True)
             arguments = json.dumps(next((call[name] for name in ("action", "operation", "operations") if name in call), None))
         question = f"Agent {item.agent.name!r} wants to call {item.name} with {arguments} ({item.call_id}). Allow it?"
-        if await run.ask(question, choices=["yes", "no"]) == "yes":
+        if await run.ask(question, choices=["yes", "no"], data=tool_call(item.name, arguments, item.call_id)) == "yes":
             state.approve(item)
         else:
             state.reject(item)

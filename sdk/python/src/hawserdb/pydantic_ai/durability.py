@@ -40,6 +40,7 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
 
+from .._adapters.approval import tool_call
 from ..durable import AsyncRun
 from ..durable.run import current
 from . import compat
@@ -206,7 +207,8 @@ class HawserDurability(compat._Durability):
         results = DeferredToolResults()
         for call in requests.approvals:
             question = f"The agent wants to call {call.tool_name} with {call.args_as_json_str()} ({call.tool_call_id}). Allow it?"
-            results.approvals[call.tool_call_id] = self._current().run.sync._allows(question)
+            data = tool_call(call.tool_name, call.args_as_json_str(), call.tool_call_id)
+            results.approvals[call.tool_call_id] = self._current().run.sync._allows(question, data)
         return results
 
 

@@ -76,6 +76,7 @@ class Generator:
         self.faults |= {"terminate": 2} if has(0, parallel=0.6) else {}
         self.options = {"uvloop": has(0.1, hosts=0.5), "field": self.edits and has(0.3), "threads": 2 * has(0.1)}
         self.options["workers"] = 2 * has(0.1, hosts=0)
+        self.options["announce"] = "ask" in self.kinds and has(0.7)
 
     def plan(self) -> Plan:
         workflows = [self.workflow({"id": f"w{number}"}, 0) for number in range(self.rng.choice([1, 1, 2]))]

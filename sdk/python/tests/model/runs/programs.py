@@ -34,7 +34,7 @@ Op = dict[str, Any]
 
 # The keys that the shrinker may delete.
 OPTIONAL = {"async", "style", "host", "once", "stream", "failure", "handler", "edit", "kept", "key", "spawn", "as_completed"}
-OPTIONAL |= {"uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
+OPTIONAL |= {"announce", "uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
 
 WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")

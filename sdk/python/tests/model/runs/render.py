@@ -81,6 +81,7 @@ class Renderer:
 
     def workflow(self, workflow: Op) -> str:
         self.is_async = bool(workflow.get("async"))
+        options = ", stream_questions=True" if self.plan.get("announce") else ""
         body = [
             'at, order = Probe(run, name), Order("rope")',
             *self.body(programs.version_of(workflow["body"], self.version)),
@@ -88,7 +89,7 @@ class Renderer:
         ]
         return "\n".join(
             [
-                f"@durable.workflow(name={json.dumps(workflow['id'])})",
+                f"@durable.workflow(name={json.dumps(workflow['id'])}{options})",
                 f"{self.definition} {workflow['id']}(run, name):",
                 *_indent(body),
             ]
@@ -147,7 +148,8 @@ class Renderer:
         return self.report(op, f"run.receive(timeout=timedelta(hours={op['hours']}))")
 
     def render_ask(self, op: Op) -> list[str]:
-        return self.report(op, f'run.ask("{op["id"]}?", timeout=timedelta(hours={op["hours"]}))')
+        data = f', data="{op["id"]}"' if self.plan.get("announce") else ""
+        return self.report(op, f'run.ask("{op["id"]}?", timeout=timedelta(hours={op["hours"]}){data})')
 
     def render_child(self, op: Op) -> list[str]:
         arguments = f'{op["id"]}, f"{{name}}/{op["id"]}"'

@@ -8,6 +8,7 @@ from __future__ import annotations
 import collections
 import re
 import threading
+from typing import Any
 
 from hawserdb import durable
 from model.invariants import Invariant
@@ -25,13 +26,8 @@ def check_result(session: Session, run: Run) -> None:
         raise run.violation(Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}", [])
 
 
-def check_stream(session: Session, run: Run) -> None:
-    """Check that after the resets a reader has exactly the text of each step's recorded call."""
-    calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
-    receipts = {name: call.receipt for name, call in calls if run.records[name].outcomes == [call.receipt]}
-    is_recent = all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
-    if not receipts or not is_recent:  # streams expire, and an archive has none
-        return
+def read_stream(session: Session, run: Run) -> tuple[dict[str, list[Any]], bool]:
+    """Return the values of each step after the resets, and whether no event has expired."""
     steps = collections.defaultdict(list)
     reader = session.hawser.agent(f"runs/{run.id}").follow_stream()
     (timer := threading.Timer(STREAM_TIMEOUT, reader.close)).start()
@@ -44,8 +40,39 @@ def check_stream(session: Session, run: Run) -> None:
             steps[event.step].append(event.value)
         elif event.type == "reset":
             steps.pop(event.step, None)
+    return steps, events[0].type != "expired"
+
+
+def check_announcements(session: Session, run: Run) -> None:
+    """Check that a reader has each question once, followed by the answer that the program got, and no open question."""
+    steps, is_whole = read_stream(session, run)
+    shown = collections.defaultdict(list)
+    for value in (value for values in steps.values() for value in values if isinstance(value, dict)):
+        shown[value["question"].removesuffix("?")].append((value["type"], value.get("data", value.get("answer"))))
+    asked = {name for name, op in run.ops().items() if op["kind"] == "ask" and run.records[name].outcomes}
+    for name in sorted(asked | shown.keys()):
+        record = run.records[name]
+        expected = [("question", name), ("answer", next(iter(record.outcomes or record.answers), None))]
+        if shown[name] not in ([expected] if is_whole else [expected, expected[1:], []]):
+            raise run.violation(Invariant.STREAMS, "announcement", f"a reader has {shown[name]} instead of {expected}", [])
+        if shown[name]:
+            session.stage.count("announcements")
+
+
+def check_stream(session: Session, run: Run) -> None:
+    """Check that after the resets a reader has exactly the text of each step's recorded call."""
+    if session.announces:
+        check_announcements(session, run)
+    calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
+    receipts = {name: call.receipt for name, call in calls if run.records[name].outcomes == [call.receipt]}
+    is_recent = all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
+    if not receipts or not is_recent:  # streams expire, and an archive has none
+        return
+    steps, _ = read_stream(session, run)
     for name, receipt in receipts.items():
-        shown = [value for values in steps.values() for value in values if re.match(rf"{name}[ #]", value)]
+        shown = [
+            value for values in steps.values() for value in values if isinstance(value, str) and re.match(rf"{name}[ #]", value)
+        ]
         if shown != [f"{name} begins", receipt]:
             raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {receipt}", [run.ops()[name]])
     session.stage.count("streams")

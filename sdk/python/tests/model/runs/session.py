@@ -35,6 +35,7 @@ def pick(event: Event, items: Sequence[T]) -> list[T]:
 class Session:
     def __init__(self, plan: Plan, stage: Stage, has_crashes: bool) -> None:
         self.stage, self.hawser = stage, stage.hawser
+        self.announces = bool(plan.get("announce"))
         self.observer = Observer(stage, Reference(has_crashes), plan.get("threads", 8))
         self.workers: list[Process] = []  # those that are running
         self.statuses: dict[str, durable.RunStatus] = {}

@@ -1,0 +1,90 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Questions and answers in the output stream of a run."""
+
+import contextlib
+import itertools
+
+import pytest
+from runs import advance
+from streamed import read, remaining, trace
+
+from hawserdb import durable
+from hawserdb.durable.claim import Claim
+
+
+def shipping(data=None, **options):
+    @durable.workflow(name="ship", **options)
+    def ship(run):
+        for _ in range(2):
+            run.step("pack", int)
+            run.stream(run.ask("Ship?", choices=["yes", "no"], timeout=60, default="no", data=data))
+
+    return ship
+
+
+def finish(db, workflow):
+    advance(db, workflow, "1")
+    durable.answer("1", "yes")
+    advance(db, workflow, "1")
+    advance(db, workflow, "1", days=1)
+    return trace(read(db.agent("runs/1")))
+
+
+def test_a_stream_has_no_announcements_by_default(db):
+    assert finish(db, shipping({"order": 17})) == ["yes", "no", "<end>"]
+
+
+def test_replays_repeat_no_announcement(db, each_format):
+    values, expected = finish(db, shipping({"order": 17}, stream_questions=True)), []
+    for index, question, answer in (0, "Ship?", "yes"), (3, "Ship? #2", "no"):
+        head = {"id": values[index]["id"], "question": question}
+        expected += [{"type": "question", **head, "choices": ["yes", "no"], "data": {"order": 17}}]
+        expected += [{"type": "answer", **head, "answer": answer}, answer]
+    assert values == [*expected, "<end>"]
+    assert values[0]["id"] != values[3]["id"]
+
+
+@pytest.mark.parametrize("data", ["x" * 70_000, float("nan")], ids=["large", "nan"])
+def test_data_that_cannot_be_streamed_is_omitted(db, data):
+    question, answer, *_ = finish(db, shipping(data, stream_questions=True))
+    assert question == {"type": "question", "id": answer["id"], "question": "Ship?", "incomplete": True}
+
+
+def test_a_withdrawn_question_is_reset(db):
+    advance(db, shipping(stream_questions=True), "1")
+    advance(db, durable.workflow(lambda run: None, name="ship"), "1", days=1)
+    assert trace(read(db.agent("runs/1")))[1:] == ["<reset>", "<end>"]
+    assert remaining(db.agent("runs/1")) == []
+
+
+class Crash(BaseException):
+    pass
+
+
+@pytest.mark.parametrize("is_saved", [False, True])
+def test_a_crash_at_any_save_leaves_each_announcement_once(db, monkeypatch, is_saved):
+    ship, save, left = shipping(stream_questions=True), Claim.save, 0
+
+    def crashing(*args, **kwargs):
+        nonlocal left
+        left -= 1
+        if left or is_saved:
+            save(*args, **kwargs)
+        if not left:
+            raise Crash
+
+    monkeypatch.setattr(Claim, "save", crashing)
+    for count in itertools.count(1):
+        left, handle = count, ship.start(str(count))
+        while (status := handle.status()).state != "done":
+            if status.questions:
+                handle.answer("yes")
+            with contextlib.suppress(Crash):
+                advance(db, ship, handle.id)
+        kinds = [value if isinstance(value, str) else value["type"] for value in remaining(handle)]
+        assert kinds == ["question", "answer", "yes"] * 2, count
+        if left > 0:
+            break
+    assert count > 4
