@@ -20,22 +20,24 @@ const python = fileURLToPath(new URL("../../../sdk/python", import.meta.url));
 
 /**
  * Runs the example's agent with a gate in its model. Each attempt at an answer stops before the word
- * "page" until the folder in the argument has a file that is named after the question's first word.
+ * "page" until the module's folder has a file that is named after the question's first word.
  */
 const gatedAgent = `
-import pathlib, sys, time
-import agent
+import asyncio, pathlib
+import mocks
+from agent import chat
 
-scripted = agent.model
+scripted, mocks.DELAY = mocks.model, 0.01
 
-def gated(question):
-    for token in scripted(question):
-        while token == "page " and not pathlib.Path(sys.argv[1], question.split()[0]).exists():
-            time.sleep(0.02)
+async def gated(messages):
+    word = messages[-1]["content"].split()[0]
+    async for token in scripted(messages):
+        while token == "page " and not pathlib.Path(__file__).with_name(word).exists():
+            await asyncio.sleep(0.05)
+            yield ""
         yield token
 
-agent.model = gated
-agent.main()
+mocks.model = gated
 `;
 
 /** Returns the text of a turn up to the gate: the question, and the start of the answer. */
@@ -43,7 +45,7 @@ const partial = (question: string) => `${question}You asked "${question}". Reloa
 const whole = (question: string) =>
   `${partial(question)}page or kill a process now: every word of this answer still appears exactly once. `;
 
-test("the chat shows each answer once after a reload, the agent's death and the leader's death", async (t) => {
+test("the chat shows each answer and approval once after a reload, the agent's death and the leader's death", async (t) => {
   const browser = await openBrowser();
   t.after(() => browser.close());
   const cluster = await startServer({ nodes: 3 });
@@ -55,6 +57,8 @@ test("the chat shows each answer once after a reload, the agent's death and the 
     rmSync(gates, { recursive: true });
   });
   writeFileSync(`${gates}/browser.js`, compiledReader());
+  writeFileSync(`${gates}/gated.py`, gatedAgent);
+  const worker = ["-m", "hawserdb.durable", "work", "gated"];
   const nodes = cluster.url.split(",");
   const db = new Hawser({ url: cluster.url, timeout: 120_000 });
   const page = await browser.newPage();
@@ -65,7 +69,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
   page.on("pageerror", (error) => faults.push(error.message));
 
   const start = (args: string[], url = cluster.url) => {
-    const env = { ...process.env, HAWSER_URL: url, PYTHONPATH: `${python}/src`, BROWSER_JS: `${gates}/browser.js` };
+    const env = { ...process.env, HAWSER_URL: url, PYTHONPATH: `${python}/src:${gates}`, BROWSER_JS: `${gates}/browser.js` };
     const child = spawn("python3", ["-B", ...args], {
       cwd: `${python}/examples/chat`,
       env,
@@ -85,7 +89,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
   /** Starts a backend that prefers the leader, so that the page reads from the leader, and opens its page. */
   const open = async () => {
     const first = await leader();
-    const backend = start(["app.py", "0"], [first, ...nodes.filter((node) => node !== first)].join());
+    const backend = start(["app.py", "0", "--no-worker"], [first, ...nodes.filter((node) => node !== first)].join());
     for await (const line of createInterface({ input: backend.stdout })) return page.goto(line.replace("Open ", ""));
     assert.fail("app.py exited before it printed its address");
   };
@@ -109,7 +113,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
     assert.deepEqual(await page.locator("section").allTextContents(), asked.map(whole));
   };
 
-  const agent = start(["-c", gatedAgent, gates]);
+  const agent = start(worker);
   await open();
   await ask("reload <img src=x onerror=alert(1)> ü𝕏", async () => {
     await page.reload();
@@ -118,7 +122,7 @@ test("the chat shows each answer once after a reload, the agent's death and the 
   await ask("crash the agent", async () => {
     agent.kill("SIGKILL");
     await once(agent, "exit");
-    start(["-c", gatedAgent, gates]);
+    start(worker);
   });
   await ask("kill the leader", async () => {
     // On a busy machine, another node may have become the leader since the page was opened.
@@ -132,7 +136,26 @@ test("the chat shows each answer once after a reload, the agent's death and the 
 
   assert.ok(reads.at(-1)?.searchParams.get("after"), "the page resumes after its last event");
   assert.equal(await page.locator("main img").count(), 0);
+
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const send = async (text: string, button = "Ask") => {
+    await page.getByLabel("Question").fill(text);
+    await Promise.all([page.waitForResponse("**/send"), press(button)]);
+  };
+  await send("refund 17");
+  await page.getByText('refund {"order":17}').waitFor();
+  await send("endless answer"); // waits behind the approval, and its gate never opens
+  await page.reload();
+  await press("yes");
+  await page.locator("section", { hasText: partial("endless answer") }).waitFor();
+  await send("refund 18", "Interrupt");
+  await page.getByText('refund {"order":18}').waitFor();
+  await send("reload again", "Interrupt");
+  await page.locator("section.complete", { hasText: "reload again" }).waitFor();
+  const [paid, stopped, declined, ...rest] = (await page.locator("section").allTextContents()).slice(asked.length);
+  assert.equal(paid, 'refund 17refund {"order":17}: yesResult: order 17 is refunded ');
+  assert.equal(stopped, partial("endless answer"));
+  assert.match(declined as string, /^refund 18refund {"order":18}: no/);
+  assert.deepEqual(rest, [whole("reload again")]);
   assert.deepEqual(faults, []);
-  const state = await db.agent("chats/demo").load<{ content: string }[]>();
-  assert.equal(state.map(({ content }) => content).join(""), asked.map(whole).join(""));
 });

@@ -1,45 +1,106 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The web backend. It serves the page, forwards questions and signs URLs. No answer passes through it."""
+"""The web backend. It serves the page, forwards messages and approvals, signs URLs, and keeps a worker running."""
 
+import argparse
+import contextlib
+import json
 import os
+import signal
+import subprocess
 import sys
+import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from hawserdb import Hawser
+from agent import chat
 
-# The compiled module "hawserdb/browser" of the TypeScript package.
-READER = Path(os.environ.get("BROWSER_JS") or Path(__file__).resolve().parent / "../../../typescript/dist/src/browser.js")
+from hawserdb import Hawser, HawserError, Invalid, durable
 
-chat = Hawser().agent("chats/demo")  # a real application authenticates the user, and selects that user's chat
+HERE = Path(__file__).resolve().parent
+TYPESCRIPT = HERE / "../../../typescript"
+READER = Path(os.environ.get("BROWSER_JS") or TYPESCRIPT / "dist/src/browser.js")  # the module "hawserdb/browser"
+CHAT = "chats/demo"  # a real application authenticates the user, and selects that user's chat
+MAX_BODY = 16_000  # bytes
+
+hawser = Hawser(os.environ.setdefault("HAWSER_URL", f"file:{Path('chat.hawser').resolve()}"))
+
+
+def send(text: str, interrupt: bool) -> None:
+    """Queue a message. A message that interrupts also declines the approvals that were open before it."""
+    questions = durable.status(CHAT, hawser=hawser).questions if interrupt else {}
+    durable.send(CHAT, {"text": text, "interrupt": interrupt}, hawser=hawser)
+    for question, choices in questions.items():
+        if "no" in choices:
+            with contextlib.suppress(Invalid):  # a person has answered in the meantime
+                durable.answer(CHAT, "no", question=question, hawser=hawser)
 
 
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if self.path == "/stream-url":
-            self.respond("text/plain", chat.sign_stream(ttl=600).url.encode())
+            self.respond(hawser.agent(f"runs/{CHAT}").sign_stream(ttl=600).url)
         elif self.path == "/browser.js":
-            self.respond("text/javascript", READER.read_bytes())
+            self.respond(READER.read_text("utf-8"), "text/javascript")
         else:
-            self.respond("text/html; charset=utf-8", Path(__file__).with_name("index.html").read_bytes())
+            self.respond((HERE / "index.html").read_text("utf-8"), "text/html")
 
     def do_POST(self) -> None:
-        chat.send(self.rfile.read(min(int(self.headers["Content-Length"]), 8000)).decode(errors="replace"), create=True)
-        self.respond("text/plain", b"")
+        try:
+            size = int(self.headers.get("Content-Length", 0))
+            if self.headers.get_content_type() != "application/json" or not 0 < size <= MAX_BODY:
+                raise ValueError(f"send application/json of at most {MAX_BODY} bytes")  # other sites' forms cannot send this type
+            match self.path, json.loads(self.rfile.read(size)):
+                case "/send", {"text": str(text), "interrupt": bool(interrupt)}:
+                    send(text.encode(errors="replace").decode(), interrupt)
+                case "/answer", {"question": str(question), "answer": "yes" | "no" as answer} if question:
+                    durable.answer(CHAT, answer, question=question, hawser=hawser)
+                case _:
+                    raise ValueError("post text and interrupt to /send, or question and answer to /answer")
+        except (ValueError, HawserError) as error:
+            self.respond(str(error), status=400 if isinstance(error, ValueError | Invalid) else 503)
+        else:
+            self.respond("")
 
-    def respond(self, content_type: str, body: bytes) -> None:
-        self.send_response(200)
-        self.send_header("Content-Type", content_type)
+    def respond(self, body: str, content_type: str = "text/plain", status: int = 200) -> None:
+        self.send_response(status)
+        self.send_header("Content-Type", f"{content_type}; charset=utf-8")
         self.send_header("Cache-Control", "no-store")
         self.end_headers()
-        self.wfile.write(body)
+        self.wfile.write(body.encode())
+
+
+def keep_worker_running() -> None:
+    while True:
+        with subprocess.Popen([sys.executable, "-m", "hawserdb.durable", "work", "agent"], cwd=HERE) as worker:
+            try:
+                print(f"To crash the worker: kill -9 {worker.pid}", flush=True)
+                worker.wait()
+            finally:
+                worker.terminate()
+        time.sleep(1)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("port", type=int, nargs="?", default=8000)
+    parser.add_argument("--no-worker", action="store_true", help="leave the chat to workers that you start")
+    options = parser.parse_args()
+    if not READER.is_file() and "BROWSER_JS" not in os.environ and TYPESCRIPT.is_dir():
+        subprocess.run("npm ci && npx tsc", shell=True, cwd=TYPESCRIPT, check=False)
+    if not READER.is_file():
+        sys.exit(f"{READER} is missing; install Node.js, or set BROWSER_JS to the path of that file")
+    chat.start(CHAT, hawser=hawser)  # changes nothing if the chat exists
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    server = ThreadingHTTPServer(("127.0.0.1", options.port), Handler)
+    (serving := threading.Thread(target=server.serve_forever, daemon=True)).start()
+    print(f"Open http://127.0.0.1:{server.server_port}", flush=True)
+    with contextlib.suppress(KeyboardInterrupt):
+        serving.join() if options.no_worker else keep_worker_running()
+    server.shutdown()
 
 
 if __name__ == "__main__":
-    if not READER.is_file():
-        sys.exit(f"{READER} is missing; run `npm ci && npx tsc` in sdk/typescript, or set BROWSER_JS to the path of that file")
-    server = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1]) if sys.argv[1:] else 8000), Handler)
-    print(f"Open http://127.0.0.1:{server.server_port}", flush=True)
-    server.serve_forever()
+    main()
