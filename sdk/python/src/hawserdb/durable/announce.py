@@ -39,7 +39,12 @@ def settle(execution: Execution) -> None:
     if not (execution.unannounced or ANNOUNCED in journal.about):
         return
     questions = {_id_of(question): question for question in journal.questions}
-    withdrawn = journal.about.get(ANNOUNCED, {}).keys() - questions.keys()
+    withdrawn = {
+        question_id
+        for question_id in journal.about.get(ANNOUNCED, {})
+        if question_id not in questions  # or a crash may have left its chunk, and the new code does not reach it
+        or (_progress(execution, question_id) == UNCONFIRMED and is_answered(journal, questions[question_id]))
+    }
     if changed := sorted(withdrawn | execution.unannounced.keys()):
         for question_id in changed:
             journal.note_announced(question_id, UNCONFIRMED)
