@@ -3,10 +3,11 @@
 
 """The decisions of a durable run, as a state machine: a journal and an event go in, and commands come out.
 
-The package uses no thread, clock, randomness or I/O, and imports only ``_base.errors``. ``hawserdb.durable`` drives it.
+The package uses no thread, clock, randomness or I/O, and imports only ``_base.errors`` and ``_base.old_texts``.
+``hawserdb.durable`` drives it.
 
     engine      applies events
-    events, commands, operation, journal    the engine's vocabulary
+    events, commands, operation, journal, kinds    the engine's vocabulary
     step        the life of one operation, from its turn to its outcome
     scope       the operations of one call of a workflow or of a step
     agenda      orders messages and timers
