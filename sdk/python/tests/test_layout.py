@@ -20,7 +20,7 @@ import hawserdb
 from hawserdb import _engine, durable
 
 ALLOWED = {"__future__", "abc", "bisect", "collections", "dataclasses", "enum", "functools", "hashlib", "heapq", "itertools"}
-ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors"}
+ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors", ".._base.old_texts"}
 
 
 def test_the_engine_imports_no_threads_clocks_randomness_or_io():

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from .._base import old_texts
+from .._base.old_texts import failure_reason, question_kind
+from .._base.old_texts import names_missing as text_names_missing
 
 PROGRAM = "program"  # the workflow has called run.ask
 FAILED = "failed"  # the workflow has raised an error, which the field "reason" describes
@@ -26,7 +27,7 @@ MISMATCH_ADVICE = (
 
 def kind_of(question: str, record: Mapping[str, Any]) -> str:
     """Return the kind of a question. It may be empty if an old release has asked or answered the question."""
-    return record.get("kind") or old_texts.question_kind(question, record)
+    return record.get("kind") or question_kind(question, record)
 
 
 def is_failure(question: str, record: Mapping[str, Any]) -> bool:
@@ -46,9 +47,9 @@ def advice_for(questions: Mapping[str, Mapping[str, Any]]) -> str:
 
 def reason_of(question: str, record: Mapping[str, Any]) -> str:
     """Return why a run has failed, given its open question."""
-    return str(record["reason"]) if "kind" in record else old_texts.failure_reason(question)
+    return str(record["reason"]) if "kind" in record else failure_reason(question)
 
 
 def names_missing(question: str, record: Mapping[str, Any], keys: list[str]) -> bool:
     """Report whether a question asks whether a new step may run in place of the steps with these keys."""
-    return record.get("missing") == keys if "kind" in record else old_texts.names_missing(question, keys)
+    return record.get("missing") == keys if "kind" in record else text_names_missing(question, keys)
