@@ -25,6 +25,7 @@ const chatsPerUser = 20
 func BenchmarkTagQuery(b *testing.B) {
 	sizes := []int{1_000, 1_000_000}
 	machines := []*fsm.Machine{taggedChats(b, sizes[0]), taggedChats(b, sizes[1])}
+	awaitCompactions(b, machines[1])
 	for _, active := range []int{50, sizes[1] / chatsPerUser} {
 		b.Run(fmt.Sprint("users=", active), func(b *testing.B) {
 			rng := rand.New(rand.NewPCG(1, 2))
@@ -61,6 +62,21 @@ func taggedChats(b *testing.B, agents int) *fsm.Machine {
 		b.Fatal(err)
 	}
 	return d.m
+}
+
+// awaitCompactions returns once no compaction has ended for 15 s. The backlog of a bulk load slows
+// every read.
+func awaitCompactions(b *testing.B, m *fsm.Machine) {
+	b.Helper()
+	before, err := m.Metrics()
+	for err == nil {
+		time.Sleep(15 * time.Second)
+		count := before.Compactions
+		if before, err = m.Metrics(); err == nil && before.Compactions == count {
+			return
+		}
+	}
+	b.Fatal(err)
 }
 
 func firstPage(b *testing.B, m *fsm.Machine, user int) {
