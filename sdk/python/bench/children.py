@@ -22,6 +22,7 @@ from common import System, measure_idle_rates, print_table, serve
 
 from hawserdb import Hawser, durable
 from hawserdb.durable.worker import Worker
+from hawserdb.durable.workflow import AnyWorkflow
 
 MIN_CHILDREN = 1000
 
@@ -47,7 +48,8 @@ def spawn(run: durable.Run, count: int) -> int:
 
 def client() -> None:
     """Run a worker, and serve requests to execute parents."""
-    db, workflows = Hawser(), {"child": child, "gather": gather, "spawn": spawn}
+    db = Hawser()
+    workflows: dict[str, AnyWorkflow] = {"child": child, "gather": gather, "spawn": spawn}
     threading.Thread(target=Worker(Hawser(), workflows, 8).run, daemon=True).start()
 
     def parents(way: str, count: int, repeats: int) -> None:

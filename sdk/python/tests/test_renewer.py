@@ -73,7 +73,7 @@ class Program(subprocess.Popen[str]):
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 is_child = int((folder / "stat").read_text().rpartition(")")[2].split()[1]) == self.pid
-                if is_child and b"_renewer_main" in (folder / "cmdline").read_bytes():
+                if is_child and b"renewer_main" in (folder / "cmdline").read_bytes():
                     found.append(int(folder.name))
         return found
 
