@@ -278,7 +278,7 @@ def test_every_blocking_call_has_an_awaitable_form_with_the_same_parameters():
         return {name: member for name, member in inspect.getmembers(kind, inspect.isfunction) if not name.startswith("_")}
 
     functions = {name: getattr(durable, name) for name in durable.__all__ if name.islower()}
-    for found, without_io in [(functions, {"step", "workflow"}), (methods(durable.WorkflowFunction), {"every"})]:
+    for found, without_io in [(functions, {"step", "workflow"}), (methods(durable.WorkflowFunction), {"every", "with_tags"})]:
         blocking = {name for name in found if not name.endswith("_async")} - without_io
         assert found.keys() - without_io == blocking | {name + "_async" for name in blocking}
         for name in blocking:

@@ -17,7 +17,7 @@ import zipfile
 import pytest
 
 import hawserdb
-from hawserdb import _engine, durable
+from hawserdb import _engine
 
 ALLOWED = {"__future__", "abc", "bisect", "collections", "dataclasses", "enum", "functools", "hashlib", "heapq", "itertools"}
 ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors", ".._base.old_texts"}
@@ -63,7 +63,7 @@ def test_released_modules_keep_their_classes_and_functions_and_classes_keep_thei
 
 def test_the_annotations_of_public_dataclasses_can_be_resolved():
     """pydantic and FastAPI resolve them in the module that __module__ names."""
-    values = [getattr(module, name) for module in (hawserdb, durable) for name in module.__all__]
+    values = [getattr(hawserdb, name) for name in hawserdb.__all__]
     classes = [value for value in values if dataclasses.is_dataclass(value)]
     assert hawserdb.Version in classes
     assert all(typing.get_type_hints(kind) for kind in classes)
