@@ -191,7 +191,7 @@ func (d document) text(field reflect.StructField) object {
 	}
 	_, parses := reflect.TypeAssert[encoding.TextUnmarshaler](reflect.New(t))
 	switch {
-	case (t.Kind() == reflect.Map || t.Kind() == reflect.Slice) && field.Tag.Get("query") != "":
+	case isRepeatable(t) && field.Tag.Get("query") != "":
 		return object{"type": "array", "items": object{"type": "string"}}
 	case parses || t.Kind() == reflect.String || t.Kind() == reflect.Uint64 && field.Tag.Get("header") != "":
 		return withEnum(object{"type": "string"}, field)
