@@ -11,13 +11,14 @@ import pathlib
 import pickle
 import pkgutil
 import subprocess
+import sys
 import typing
 import zipfile
 
 import pytest
 
 import hawserdb
-from hawserdb import _engine
+from hawserdb import _engine, durable
 
 ALLOWED = {"__future__", "abc", "bisect", "collections", "dataclasses", "enum", "functools", "hashlib", "heapq", "itertools"}
 ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors", ".._base.old_texts"}
@@ -63,7 +64,9 @@ def test_released_modules_keep_their_classes_and_functions_and_classes_keep_thei
 
 def test_the_annotations_of_public_dataclasses_can_be_resolved():
     """pydantic and FastAPI resolve them in the module that __module__ names."""
-    values = [getattr(hawserdb, name) for name in hawserdb.__all__]
+    values = [getattr(module, name) for module in (hawserdb, durable) for name in module.__all__]
+    if sys.version_info < (3, 11):  # its get_type_hints rejects dataclasses.KW_ONLY
+        values.remove(durable.Limit)
     classes = [value for value in values if dataclasses.is_dataclass(value)]
     assert hawserdb.Version in classes
     assert all(typing.get_type_hints(kind) for kind in classes)

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Protocol
 
 from .._base.errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from .._base.monotonic import now as now
+from .._base.monotonic import now
 from .._tasks.hang import HangDetector
 from .._tasks.waits import block
 from .._transport.connection import Connection

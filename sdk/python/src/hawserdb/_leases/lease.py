@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._base.errors import HawserError
-from .._base.monotonic import now as now
+from .._base.monotonic import now
 from .._transport.http import Transport
 
 SAFE_FRACTION = 0.9  # the fraction of the TTL that counts as guaranteed, to allow for clock drift

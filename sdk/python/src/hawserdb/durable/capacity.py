@@ -78,7 +78,7 @@ class Capacity:
             return list(self._jobs)
 
     def offer(self) -> Offer | None:
-        """Return how many runs the worker can take and of which queues, or None if it can take none."""
+        """Return the number and the queues of the runs that the worker can take, or None if it can take none."""
         with self._changed:
             self._offered = None
             if self._free() <= 0 or not (room := self._room()):

@@ -18,7 +18,7 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt, GraphRecursionError,
 from langgraph.types import Command
 
 from .._adapters.langchain_tokens import ModelCalls, TokenHandler
-from .._leases.lease import now
+from .._base.monotonic import now
 from .._store.agent import Agent
 from .._store.stream_writer import Output, StreamWriter
 from .._tasks.scheduler import blocking

@@ -14,8 +14,9 @@ from typing import Any, Protocol
 from langchain_core.runnables import RunnableConfig
 
 from .._adapters.cache import LRUCache
+from .._base.monotonic import now
 from .._client.client import Hawser
-from .._leases.hold import LONG_POLL, Hold, now
+from .._leases.hold import LONG_POLL, Hold
 from .._workers.queue import Claimer, Grant, Topic, postpone
 from ._answers import Reader
 from ._monitor import has_queues

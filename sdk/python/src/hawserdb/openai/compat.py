@@ -226,3 +226,7 @@ def _wrapped_runner() -> Iterator[None]:
             previous = runner._runner
             if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
                 set_default_agent_runner(previous)
+
+
+# The SDK has no list of the item types that hold the result of a tool call. Their names end with this suffix.
+OUTPUT_SUFFIX = "_call_output"

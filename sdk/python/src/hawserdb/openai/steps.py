@@ -136,7 +136,7 @@ def _paired(items: Any) -> Any:
         turn, kind, call_id = turns[-1], fields.get("type") or "", fields.get("call_id")
         if call_id and kind.endswith("_call"):
             open_calls[call_id] = turn
-        elif call_id and kind.endswith("call_output"):
+        elif call_id and kind.endswith(compat.OUTPUT_SUFFIX):
             turn = open_calls.pop(call_id, turn)
         turn.append(item)
     return [item for turn in turns for item in turn]
