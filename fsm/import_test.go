@@ -151,6 +151,10 @@ func TestImport_MatchesExport(t *testing.T) {
 		items := archived(t, g.m, "", "")
 
 		i := newImporter(t, g.stamp(0))
+		if level := g.m.Info().Level; level >= table.Level5 { // a lower level imports tags as a label
+			i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{9}, Generation: 78})
+			i.must(&fsm.RaiseLevel{Level: level})
+		}
 		i.start()
 		i.fill(rng, items)
 		res := i.must(i.end(items))
@@ -186,6 +190,7 @@ func TestImport_MatchesExport(t *testing.T) {
 		}
 		g.m, g.index, g.sent, g.raised = i.m, i.index, nil, false
 		g.model.generation, g.model.revision, g.model.level = uint64(info.Generation), uint64(info.Revision), info.Level
+		g.model.isPaused = info.Level >= table.Level5 // a restore pauses retention
 		g.run(400, 300)
 		g.model.check(g.m)
 		fsm.CheckStore(t, g.m)
