@@ -10,7 +10,6 @@ import json
 import os
 import pathlib
 import socket
-import threading
 from typing import Any
 
 from model import hostclock
@@ -39,11 +38,11 @@ class Pool:
 
     def __init__(self) -> None:
         self.idle: list[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = []
-        self.in_flight: dict[threading.Event, str] = {}  # maps each request's completion event to its run
+        self.in_flight: list[str] = []  # the run of each request
 
     async def send(self, message: dict[str, Any]) -> Any:
         """Send a message on an idle connection if there is one, and return the response."""
-        self.in_flight[ended := threading.Event()] = message.get("run", "")
+        self.in_flight.append(run := message.get("run", ""))
         try:
             is_reused = bool(self.idle)
             reader, writer = self.idle.pop() if is_reused else await asyncio.open_connection(*address())
@@ -56,8 +55,7 @@ class Pool:
             self.idle.append((reader, writer))
             return response
         finally:
-            del self.in_flight[ended]
-            ended.set()
+            self.in_flight.remove(run)
 
 
 POOL = Pool()

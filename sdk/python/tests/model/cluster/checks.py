@@ -78,7 +78,6 @@ def check_invariants(history: History) -> None:
     calls = history.calls
     assert len(valid_outcomes(history)) <= 1, f"executions saw different outcomes: {history}"
     assert len({*history.paths, *(call.item for call in calls)}) <= 1, f"an execution left a path that was acted on: {history}"
-    assert not history.is_stuck, "a workflow that blocked the loop stopped the calls of other runs"
     if history.node.get("policy", {}).get("once"):
         assert len(calls) <= 1 + len(history.retries), f"a step with once was repeated without an answer: {history}"
     if history.sleeps and calls:

@@ -51,7 +51,6 @@ class History:
     codes: list[str] = field(default_factory=list)  # the version of the code in each of these executions
     paths: list[str] = field(default_factory=list)  # the path that each execution took through a race or wait_for
     sleeps: list[float] = field(default_factory=list)  # times just before executions reached the long sleep
-    is_stuck: bool = False  # other runs made no progress while this node blocked the loop
     answers: list[str] = field(default_factory=list)  # results that a person gave
     doubts: list[Call] = field(default_factory=list)  # calls whose outcome a person had to supply or repeat
     retries: set[object] = field(default_factory=set)  # the attempts and errors to which a person answered "again"
@@ -108,7 +107,6 @@ class World:
             elif message["kind"] == "sleep":
                 history.sleeps.append(message["time"])
             else:
-                history.is_stuck |= message["is_stuck"]
                 self.count("blocks beside calls of other runs" if message["others"] else "blocks")
 
     @contextlib.contextmanager

@@ -12,7 +12,7 @@ A program is a list of nodes. Each node has a unique key and one of these kinds:
     sleep     a step, a short sleep that the new code has removed, a long sleep, and another step
     wait_for  a step under asyncio.wait_for, and a step that acts on the result or the timeout
     race      a step against another step or a sleep, and a step that acts on the winner
-    block     code that blocks the event loop until the calls of other runs have returned
+    block     code that blocks the event loop, if possible while calls of other runs are in flight
 """
 
 from __future__ import annotations

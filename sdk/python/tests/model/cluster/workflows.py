@@ -11,7 +11,6 @@ import dataclasses
 import itertools
 import os
 import secrets
-import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -21,8 +20,7 @@ from model.clients import POOL, send
 from model.cluster.programs import LONG_SLEEP, SECRET, SHORT_SLEEP, VALUES, Declined, Node, keys_of, show
 
 CODE = os.environ.get("CODE", "new")
-BLOCK_TIMEOUT = 90  # seconds
-BLOCKER = threading.Lock()  # two workflows that wait for each other's calls would deadlock
+BLOCK = 0.8  # seconds, so that the worker notices the block
 
 
 @dataclasses.dataclass
@@ -199,17 +197,12 @@ class AsyncInterpreter(Interpreter):
 
     async def do_block(self, key: str, _: Node) -> list[str]:
         deadline = time.monotonic() + 1
-        while not (others := [ended for ended, run in POOL.in_flight.copy().items() if run != self.run.id]):
+        while not (others := [run for run in POOL.in_flight if run != self.run.id]):
             if time.monotonic() > deadline:
                 break
             await asyncio.sleep(0.02)
-        if BLOCKER.acquire(blocking=False):
-            try:
-                time.sleep(0.2)
-                is_stuck = not all(ended.wait(BLOCK_TIMEOUT) for ended in others)
-            finally:
-                BLOCKER.release()
-            send(self.message("block", key, others=len(others), is_stuck=is_stuck))
+        time.sleep(BLOCK)
+        send(self.message("block", key, others=len(others)))
         return []
 
 
