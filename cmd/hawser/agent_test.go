@@ -100,7 +100,7 @@ func TestProcesses_Health(t *testing.T) {
 	if strings.Contains(out, "ms ago") {
 		t.Errorf("ages are not in whole seconds:\n%s", out)
 	}
-	if !strings.Contains(out, "unhealthy") || !strings.Contains(out, "failures in a row: out of tokens; waits for the bank") {
+	if !strings.Contains(out, "unhealthy") || !strings.Contains(out, "failures in a row: out of tokens; ") || !strings.Contains(out, "; waits for the bank") {
 		t.Errorf("health: %s", out)
 	}
 	if out := f.want(t, 0, "", "agent", "health", "crew/a", "--results").stdout; strings.Count(out, "out of tokens") < 3 {

@@ -399,7 +399,7 @@ def test_pydantic_ai_code_that_reads_a_stream_counts_once(hawser):
 
 
 def test_pydantic_ai_parallel_delegates_share_deps(hawser):
-    """Each delegate is a step with steps of its own, and is repeated after the approval."""
+    """Each delegate is a step with steps of its own, needs its own approval, and is repeated after it."""
 
     def delegate(name):
         async def call(cart):
@@ -414,7 +414,8 @@ def test_pydantic_ai_parallel_delegates_share_deps(hawser):
             await asyncio.sleep(0.005)
 
     workflow = workflow_of("pydantic_ai", Cart, [[delegate("first"), delegate("second")]])
-    assert finish(hawser, workflow, ALLOW, GOOD) == Cart(20, ["discount"] * 2)
+    question = "The agent wants to call charge with {} (charge). Allow it?"
+    assert finish(hawser, workflow, (question, "yes"), (f"{question} (in step", "yes"), GOOD) == Cart(20, ["discount"] * 2)
     assert calls == ["discount", "discount", 20, 20]
 
 

@@ -111,9 +111,8 @@ def test_one_worker_resumes_the_subagent_and_stops_at_the_approval(saver, start,
     assert list(state["files"]) == ["/suppliers.md"]
 
 
-def test_a_resumed_run_that_lacks_its_context_names_the_remedy(saver, start, tmp_path, caplog):  # noqa: F811
+def test_a_run_that_lacks_its_context_is_listed_with_the_reason(saver, start, tmp_path):  # noqa: F811
     killed(start(crash))
     with saver.resume(buyer(saver, tmp_path)):
-        until(lambda: labels(saver, "t").get("status") == "failed")
-    assert "pass it in a run= function" in caplog.text
-    assert crashes(saver) == {}
+        assert "the run had a context, which is not stored" in until(lambda: crashes(saver))["t"]
+    assert calls(tmp_path, "t") == ["search", "quote"]
