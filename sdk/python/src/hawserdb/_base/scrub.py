@@ -15,23 +15,20 @@ NAME = (
     r"|(?:api|access|secret|private|account|subscription)[ _-]?key)"
 )
 SECRET_NAME = re.compile(rf"(?i)(?:{NAME}|_key)$")
-SECRETS = [  # the first group is preserved
-    re.compile(pattern)
-    for pattern in (
-        r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
-        r"(://[^\s/:@]*:)[^\s/]+(?=@)",
-        r"(://)[^\s/:@]{16,}(?=@)",
-        r"(?i)([?&](?:key|sig|code|auth)=)[^\s&'\"]+",
-        r"(?i)(\b(?:bearer|basic) )(?=[a-z]*[^a-z\s]|[a-z]{16})[\w.~+/=-]{6,}",
-        rf"(?i)({NAME}\\?['\"]?\s*[=:]\s*b?\\?(['\"]))(?:(?!\2).)+",
-        r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
-        rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
-        rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
-        rf"(?i)(\b{NAME} (?:is )?['\"]?)(?=[^\s'\"]*\d)[^\s'\"]{{8,}}",
-        r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
-        r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
-    )
-]
+SECRETS = (  # compiled on first use, because that is slow; the first group is preserved
+    r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
+    r"(://[^\s/:@]*:)[^\s/]+(?=@)",
+    r"(://)[^\s/:@]{16,}(?=@)",
+    r"(?i)([?&](?:key|sig|code|auth)=)[^\s&'\"]+",
+    r"(?i)(\b(?:bearer|basic) )(?=[a-z]*[^a-z\s]|[a-z]{16})[\w.~+/=-]{6,}",
+    rf"(?i)({NAME}\\?['\"]?\s*[=:]\s*b?\\?(['\"]))(?:(?!\2).)+",
+    r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
+    rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
+    rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
+    rf"(?i)(\b{NAME} (?:is )?['\"]?)(?=[^\s'\"]*\d)[^\s'\"]{{8,}}",
+    r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
+    r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
+)
 
 
 def scrub(text: str) -> str:
@@ -41,5 +38,5 @@ def scrub(text: str) -> str:
             text = text.replace(value, HIDDEN)
     text = text[: 2 * MAX_TEXT]
     for pattern in SECRETS:
-        text = pattern.sub(rf"\1{HIDDEN}", text)
+        text = re.sub(pattern, rf"\1{HIDDEN}", text)
     return text[:MAX_TEXT]

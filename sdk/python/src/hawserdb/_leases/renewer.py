@@ -19,7 +19,6 @@ import os
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Mapping
@@ -61,6 +60,8 @@ def _memory() -> IO[bytes]:
     if sys.platform == "linux":
         with contextlib.suppress(AttributeError, OSError):
             return os.fdopen(os.memfd_create("hawserdb"), "r+b")
+    import tempfile  # slow to import, and not needed on Linux
+
     return tempfile.TemporaryFile()
 
 
