@@ -49,6 +49,7 @@ APART = {
 # The framework adapters, each with the files that define its public names.
 ADAPTERS = {
     "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "resumer", "errors", "store", "_migrate")),
+    "langgraph.server": ("langgraph/server/__init__", "langgraph/server/_app"),
     "openai": tuple(f"openai/{name}" for name in ("__init__", "session", "runs")),
     "claude": ("claude",),
     "adk": ("adk/__init__",),

@@ -557,6 +557,11 @@ class AsyncStreamReader:
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
+    @property
+    def position(self) -> str:
+        """The id of the last event that has arrived. With ``after="now"``, a block starts with the stream's last id."""
+        return self.sync.position
+
     def close(self) -> None:
         """Stop reading."""
         self.sync.close()

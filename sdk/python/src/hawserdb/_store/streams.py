@@ -101,6 +101,11 @@ class StreamReader:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    @property
+    def position(self) -> str:
+        """The id of the last event that has arrived. With ``after="now"``, a ``with`` block starts with the stream's last id."""
+        return self._after
+
     def close(self) -> None:
         """Stop reading. Any thread may call this."""
         self._closed = True

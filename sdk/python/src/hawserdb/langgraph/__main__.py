@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Commands that copy and verify LangGraph threads: ``python -m hawserdb.langgraph``."""
+"""Commands that serve LangGraph graphs, and copy and verify threads: ``python -m hawserdb.langgraph``."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def main() -> None:
     """Run a command."""
     parser = argparse.ArgumentParser(
         prog="python -m hawserdb.langgraph",
-        description="Copy threads from LangGraph's PostgreSQL or SQLite checkpointer to the cluster at $HAWSER_URL.",
+        description="Serve graphs, or copy threads from a PostgreSQL or SQLite checkpointer to the cluster at $HAWSER_URL.",
     )
     commands = parser.add_subparsers(dest="command", required=True)
     copying = commands.add_parser("copy", help="copy threads with their history; a repeated copy transfers only new data")
@@ -44,15 +44,38 @@ def main() -> None:
         command.add_argument("source", help=ADDRESS + "; the source is not modified")
         command.add_argument("--thread", action="append", metavar="ID", help="select only this thread; may be repeated")
         command.add_argument("--encrypted", action="store_true", help="the values are encrypted with $LANGGRAPH_AES_KEY")
+    add_server_flags(commands.add_parser("serve", help="serve the graphs of langgraph.json to LangGraph's clients"))
     arguments = parser.parse_args()
     try:
-        sys.exit(run(arguments))
+        sys.exit(serve(arguments) if arguments.command == "serve" else run(arguments))
     except HawserError as error:
         sys.stderr.write(f"{error}\n")
         sys.exit(CODES.get(error.code, 1))
     except KeyboardInterrupt:
         sys.stderr.write("interrupted; run the same command again to resume\n")
         sys.exit(130)
+
+
+def add_server_flags(command: argparse.ArgumentParser) -> None:
+    """Define the flags of ``serve``. ``create_app`` has the defaults of its own parameters."""
+    add = command.add_argument
+    add("--config", metavar="FILE", help="the project's file (default: langgraph.json)")
+    add("--host", default="127.0.0.1", help="the address to listen on (default: %(default)s)")
+    add("--port", type=int, default=2024, help="the port to listen on; 0 selects a free port (default: %(default)s)")
+    add("--no-worker", dest="worker", action="store_false", help="only serve HTTP; other processes execute the runs")
+    add("--allow-unauthenticated", action="store_true", help="serve other machines although the project has no auth")
+    add("--allow-origin", dest="allow_origins", action="append", metavar="URL", help="accept this site's pages; may be repeated")
+    add("--ttl", type=float, metavar="SECONDS", help="the time after which a dead process loses its runs (default: 3)")
+    add("--run-timeout", type=float, metavar="SECONDS", help="the max duration of one attempt of a run (default: 86400)")
+
+
+def serve(arguments: argparse.Namespace) -> int:
+    """Serve until a signal arrives, and return the exit code."""
+    try:
+        from .server._command import listen
+    except ImportError as error:
+        raise HawserError(error.msg) from None
+    return listen(**{name: value for name, value in vars(arguments).items() if name != "command" and value is not None})
 
 
 def run(arguments: argparse.Namespace) -> int:

@@ -60,6 +60,8 @@ class Run:
         self.has_new_answer = False
         """Whether the run is the first one to receive an answer from the console."""
         self.is_takeover = takeover is not None
+        self.is_offered = True
+        """Whether the thread gets the lease label, with which ``resume`` finds it after a crash."""
         self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
         self._saves_command = False  # whether the run begins by saving the writes of a Command
         self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
@@ -204,7 +206,7 @@ class Run:
         self._has_begun = True
         log, agent = self._log, self._log.agent
         self._monitor.add(self)
-        if self._takeover or self._monitor.has_queues():
+        if self._takeover or (self.is_offered and self._monitor.has_queues()):
             claim = agent.hold if isinstance(agent, Owned) and agent.hold.lease else None
             self._is_claimed = bool(claim and (self._takeover or not log.is_taken_over))
             self.hold = claim if self._is_claimed else self._monitor.lease()
@@ -216,7 +218,8 @@ class Run:
             if self._takeover and not self._takeover.has_begun:
                 self._resumed_at = log.newest
                 self._takeover.begin()
-            elif self.hold and self._origin and not self._saves_command:  # a node may run before LangGraph saves anything
+            elif (self.hold or not self.is_offered) and self._origin and not self._saves_command:
+                # A node may run before LangGraph saves anything.
                 is_newest = self._origin == log.newest
                 log.relabel(at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None)
             if self.stream and not self._has_ended:

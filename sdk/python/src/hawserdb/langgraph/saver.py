@@ -103,6 +103,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     With ``stream``, the thread's output stream shows the thread's AI messages, and previews a model's text as it arrives.
     """
 
+    _offers_takeover = True
+
     def __init__(
         self,
         hawser: Hawser | None = None,
@@ -219,6 +221,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             self._monitor = monitor_of(self.hawser, self._ttl)
         log = self._log(place)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
+        run.is_offered = self._offers_takeover
         if self._stream:
             run.stream = GraphStream(run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES)))
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):

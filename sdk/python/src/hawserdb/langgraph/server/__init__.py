@@ -1,0 +1,11 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A server for LangGraph's Agent Server protocol. Install it with ``hawserdb[langgraph-server]``."""
+
+from ..._base.extra import extra
+
+with extra("langgraph-server"):
+    from ._app import create_app
+
+__all__ = ["create_app"]

@@ -1,0 +1,189 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks the request for a run, and adds the run to its thread."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import dataclass
+
+from starlette.exceptions import HTTPException
+
+from ...aio import AsyncAgent
+from . import _assistants, _threads
+from ._assistants import CONFIG
+from ._auth import Caller, Filter
+from ._backend import Backend
+from ._feed import stream_position
+from ._records import retried
+from ._saver import is_by_id
+from ._state import checkpoint_in, questions, snapshot
+from ._wire import Fields, Json, checked, listed, new_id, pick, plain, timestamp
+
+MODES = {"values", "updates", "messages", "messages-tuple", "custom", "tools", "tasks", "checkpoints", "debug", "events"}
+REPEATABLE: Fields = {  # the options that a cron also has
+    "assistant_id": str,
+    "input": object,
+    **dict.fromkeys(("metadata", "config", "context"), dict),
+    **dict.fromkeys(("stream_subgraphs", "stream_resumable", "checkpoint_during"), bool),  # every stream is resumable
+    "interrupt_before": ({"*"}, [str]),
+    "interrupt_after": ({"*"}, [str]),
+    "stream_mode": (MODES, [MODES]),
+    "durability": {"sync", "async", "exit"},
+    "multitask_strategy": {"enqueue", "reject", "interrupt", "rollback"},
+}
+CREATE: Fields = {
+    **REPEATABLE,
+    "command": dict,
+    "checkpoint": dict,
+    "checkpoint_id": str,
+    "if_not_exists": {"create", "reject"},
+    "on_completion": {"delete", "keep"},
+    "after_seconds": (int, float),
+}
+COMMAND: Fields = {"resume": object, "update": (dict, list), "goto": (str, dict, [(str, dict)])}
+MAX_OPEN = 100  # unfinished runs of a thread
+MAX_DELAY = 365 * 86400  # seconds
+STATELESS_TTL = {"ttl": 10, "strategy": "delete"}  # minutes in which a client can still fetch the result
+
+
+def _checked_request(options: Json, assistant: Json) -> Json:
+    """Return the options of a run, merged with those of its assistant."""
+    own, base = checked(options.get("config", {}), CONFIG, within="config"), assistant["config"]
+    command = checked(options.get("command", {}), COMMAND, within="command")
+    for target in listed(command.get("goto", [])):
+        if isinstance(target, dict):
+            checked(target, {"node": str, "input": object}, required=["node"], within="command.goto")
+    if command and options.get("input"):
+        raise HTTPException(422, "input and command exclude each other; put the values into command.update")
+    if not 0 <= options.get("after_seconds", 0) <= MAX_DELAY:
+        raise HTTPException(422, f"after_seconds must be from 0 to {MAX_DELAY}")
+    merged = {name: {**base.get(name, {}), **own.get(name, {})} for name in ("configurable", "metadata")}
+    fork = checked(pick(own.get("configurable", {}), ["checkpoint_id"]), CREATE, within="config.configurable")
+    if "checkpoint_ns" in (checkpoint := checkpoint_in({**fork, **options})):
+        raise HTTPException(422, "checkpoint.checkpoint_ns is not supported for runs; start at a checkpoint of the root graph")
+    context = {**assistant["context"], **options.get("context", {})}
+    return {**options, "config": {**base, **own, **merged}, "context": context, "command": command, "checkpoint": checkpoint}
+
+
+@dataclass
+class Admitted:
+    """A run with its thread, and the caller's filter for that thread."""
+
+    run: Json
+    thread: Json
+    allowed: Filter
+
+
+class Admission:
+    """One request for a run. A request with the ``run_id`` of an earlier request starts nothing."""
+
+    _agent: AsyncAgent
+    _thread: Json
+    _allowed: Filter
+
+    def __init__(self, backend: Backend, caller: Caller, thread_id: str | None, options: Json, run_id: str = "") -> None:
+        self._backend, self._records, self._caller, self._options = backend, backend.records, caller, options
+        self._run_id, self._may_exist = run_id or new_id(), bool(run_id)
+        self._thread_id, self._is_stateless = thread_id or self._run_id, not thread_id
+        self._strategy = options.get("multitask_strategy", "enqueue")
+        self._run_agent = self._records.agent("runs", self._thread_id, self._run_id)
+        if thread_id and options.get("on_completion") == "delete":
+            raise HTTPException(422, "on_completion can delete only the thread of a stateless run")
+
+    async def admit(self, protocol: str = "run") -> Admitted:
+        """Authorize and save the run, and wake a worker."""
+        run = await self._authorize(protocol)
+        await self._open_thread()
+        answers = await self._bind_answers(run)
+        run["position"] = await stream_position(self._records, self._thread_id)
+        entry = {**pick(run, ("run_id", "position")), "answers": answers}
+        if delay := self._options.get("after_seconds"):
+            entry["not_before"] = time.time() + delay
+        try:
+            await retried(lambda: self._append(run, entry), self._load)
+        except HTTPException:
+            if self._run_agent.head and not self._may_exist:
+                await self._run_agent.delete()
+            raise
+        return Admitted(run, self._thread, self._allowed)
+
+    async def _authorize(self, protocol: str) -> Json:
+        options = self._options
+        assistant = await _assistants.for_run(self._backend, self._caller, options)
+        run: Json = {"run_id": self._run_id, "thread_id": self._thread_id, "assistant_id": assistant["assistant_id"]}
+        run |= {"status": "pending", "multitask_strategy": self._strategy, "metadata": options.get("metadata", {})}
+        value = {**run, "kwargs": _checked_request(options, assistant), "prevent_insert_if_inflight": self._strategy == "reject"}
+        value |= {"if_not_exists": options.get("if_not_exists", "reject"), "after_seconds": options.get("after_seconds", 0)}
+        self._allowed = await self._caller.authorize("threads.create_run", value)
+        run |= {"metadata": plain(value["metadata"]), "request": plain(value["kwargs"]), "user": self._caller.user}
+        return {
+            **run,
+            "graph_id": assistant["graph_id"],
+            "protocol": protocol,
+            "created_at": timestamp(),
+            "updated_at": timestamp(),
+        }
+
+    async def _load(self) -> None:
+        self._agent, self._thread = await self._records.get("threads", self._thread_id, self._allowed)
+
+    async def _open_thread(self) -> None:
+        try:
+            await self._load()
+        except HTTPException:
+            if not self._is_stateless and self._options.get("if_not_exists") != "create":
+                raise
+            options = {"thread_id": self._thread_id, "if_exists": "do_nothing", "metadata": dict(self._allowed.equal)}
+            is_temporary = self._is_stateless and self._options.get("on_completion") != "keep"
+            fields = {"is_stateless": True, "ttl": STATELESS_TTL} if is_temporary else {}
+            await _threads.add(self._backend, self._caller, options, **fields)
+            await self._load()
+
+    async def _bind_answers(self, run: Json) -> list[str]:
+        """Address an answer to the question that is open now, so that it reaches no later question. Return the questions' ids."""
+        request, thread = run["request"], self._thread
+        command, checkpoint = request["command"], request["checkpoint"]
+        # In the thread protocol, the input for an interrupted thread is the answer.
+        may_answer = run["protocol"] == "thread" and thread["status"] == "interrupted" and "input" in request and not checkpoint
+        if "resume" not in command and not may_answer:
+            return []
+        state = await snapshot(self._backend, {"graph_id": run["graph_id"], **thread}, run["user"], checkpoint)
+        ids = list({each.id for each in (state.interrupts if checkpoint else questions(state))})
+        if may_answer:
+            if not ids:
+                return []
+            command["resume"] = request.pop("input")
+        if command["resume"] and is_by_id(command["resume"]):
+            if not (ids := [key for key in ids if key in command["resume"]]):
+                raise HTTPException(409, "the interrupt is unknown or already has an answer; read the thread's state again")
+        elif len(ids) > 1:
+            raise HTTPException(422, "the thread has several interrupts, so command.resume must map their ids to answers")
+        elif ids:
+            command["resume"] = {ids[0]: command["resume"]}
+        elif thread["open"] or not state.next:
+            raise HTTPException(409, "the thread does not wait for an answer; read its state again")
+        return ids or ["breakpoint"]
+
+    async def _append(self, run: Json, entry: Json) -> None:
+        thread, others = self._thread, self._thread["open"]
+        if self._may_exist:
+            self._run_agent, earlier = await self._records.find("runs", self._thread_id, self._run_id)
+            if "outcome" in earlier or any(other["run_id"] == self._run_id for other in others):
+                return
+        if others and self._strategy == "reject":
+            raise HTTPException(409, f"thread {self._thread_id} has an unfinished run, and multitask_strategy is reject")
+        if any(key in other["answers"] for other in others for key in entry["answers"]):
+            raise HTTPException(409, "another run already answers this interrupt")
+        if len(others) >= MAX_OPEN:
+            raise HTTPException(429, f"thread {self._thread_id} has {MAX_OPEN} unfinished runs; wait for them, or cancel them")
+        if self._strategy in ("interrupt", "rollback"):
+            others = [{"cancel": self._strategy, **other} for other in others]
+        if not self._run_agent.head:  # the record counts only once its thread lists it
+            await self._run_agent.save(run, tags=[f"thread:{self._thread_id}"])
+        thread["metadata"] |= pick(run, ("graph_id", "assistant_id"))
+        thread.update(open=[*others, entry], status="busy")
+        thread.setdefault("graph_id", run["graph_id"])
+        self._allowed.check_write(thread)
+        await self._records.save_and_wake(self._agent, thread)

@@ -1,0 +1,114 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Assembles the application, and starts and stops its background work."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import os
+import pathlib
+from collections.abc import AsyncIterator, Sequence
+from typing import Any
+
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
+
+from ...aio import AsyncHawser
+from ...errors import HawserError, Invalid
+from ._backend import Backend
+from ._dispatch import dispatch, dispatch_other, on_error
+from ._guard import Guard
+from ._local import LocalApp
+from ._project import Project
+from ._records import log
+from ._response import json_response
+from ._routes import ROUTES
+from ._sweeper import sweep
+from ._tasks import background
+from ._worker import work
+from .compat import connect_local_clients
+
+FOLDER = "langgraph.hawser"
+LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drained worker
+
+
+def create_app(
+    config: str | os.PathLike[str] = "langgraph.json",
+    *,
+    worker: bool = True,
+    allow_unauthenticated: bool = False,
+    allow_origins: Sequence[str] = (),
+    ttl: float = 3,
+    run_timeout: float = 86400,
+) -> Starlette:
+    """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs. Create only one in a process.
+
+    It uses the cluster in ``$HAWSER_URL`` or ``$HAWSER_CONTEXT``, or else the folder ``langgraph.hawser`` beside ``config``.
+
+    Args:
+        config: The path of ``langgraph.json``.
+        worker: Execute runs and crons during the application's lifespan.
+        allow_unauthenticated: Serve other machines although the project has no ``auth``.
+        allow_origins: Further sites whose pages may call the server, such as ``https://chat.example.com``.
+        ttl: The seconds after which a dead or paused process loses its runs.
+        run_timeout: The max seconds for one attempt of a run.
+
+    Returns:
+        The application.
+
+    Raises:
+        Invalid: The file cannot be read or has an unsupported key, or a duration is out of range.
+    """
+    if not (ttl > 0 and run_timeout > 0):
+        raise Invalid("ttl and run_timeout must be above 0 seconds")
+    connect_local_clients(local := LocalApp())
+    project = Project(pathlib.Path(config))
+    has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
+    backend = Backend(project, AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"), ttl, run_timeout)
+    routes = [Route(row.path, functools.partial(dispatch, backend, row), methods=[row.method]) for row in ROUTES]
+    app = local.app = Starlette(
+        routes=[Route("/ok", functools.partial(_health, backend)), *routes],
+        exception_handlers={HTTPException: on_error, HawserError: on_error},
+        lifespan=lambda _: _lifespan(backend, worker),
+    )
+    app.add_middleware(Guard, project, allow_unauthenticated, allow_origins)
+    app.router.default, app.state.backend = functools.partial(dispatch_other, backend), backend
+    return app
+
+
+async def _health(backend: Backend, _: Request) -> Response:
+    is_ok = not backend.draining.is_set()
+    return json_response({"ok": is_ok}, status=200 if is_ok else 503)
+
+
+@contextlib.asynccontextmanager
+async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
+    custom = backend.project.app
+    async with backend.hawser, custom.router.lifespan_context(custom) if custom else contextlib.nullcontext() as state:
+        await backend.records.set_retention()
+        async with background(_run_until_drained(backend, worker)) as running:
+            yield state
+            backend.drain()
+            await running
+
+
+async def _run_until_drained(backend: Backend, worker: bool) -> None:
+    try:
+        if worker:
+            backend.store.start_ttl_sweeper()
+            async with background(sweep(backend)):
+                await work(backend)
+            await asyncio.sleep(LAST_EVENTS)
+        await backend.draining.wait()
+    except HawserError as error:
+        log.error("the worker has stopped: %s", error)
+    finally:
+        backend.drain()
+        backend.drained.set()
+        await asyncio.to_thread(backend.store.stop_ttl_sweeper)

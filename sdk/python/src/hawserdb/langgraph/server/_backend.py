@@ -1,0 +1,124 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The objects that all requests and runs of a process share."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import AsyncIterator, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from langgraph.graph import StateGraph
+from langgraph.pregel import Pregel
+from langgraph.runtime import RunControl
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+
+from ...aio import AsyncHawser
+from ..compat import PRIVATE_PREFIX
+from ..store import HawserStore
+from ._auth import Caller, Filter, User
+from ._project import Project, factory_parameters
+from ._records import Records
+from ._saver import ServerSaver
+from ._wire import Json, id_of
+from .compat import server_runtime
+
+# A client cannot set these keys. RemoteGraph forwards those of its own process, so they are dropped instead of refused.
+RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", "thread_tags")
+
+
+def config_for(given: Json, user: Json | None, ids: Json) -> Json:
+    """Return a graph's config: a client's config with the server's ids and the user."""
+    configurable = {key: value for key, value in given.get("configurable", {}).items() if not key.startswith(RESERVED)}
+    if user:
+        configurable["langgraph_auth_user"] = User(user)
+        configurable["langgraph_auth_user_id"] = user["identity"]
+        configurable["langgraph_auth_permissions"] = user.get("permissions", [])
+    return {**given, "configurable": {**configurable, **ids}}
+
+
+class Backend:
+    """A project with its storage."""
+
+    def __init__(self, project: Project, hawser: AsyncHawser, ttl: float, run_timeout: float) -> None:
+        self.project, self.hawser, self.ttl, self.run_timeout = project, hawser, ttl, run_timeout
+        self.records = Records(hawser)
+        self.saver = ServerSaver(hawser.sync)
+        self.store = HawserStore(hawser.sync, **project.store)
+        self.draining = asyncio.Event()
+        self.drained = asyncio.Event()
+        """Set when the worker has stopped. The readers of streams then reconnect to another process."""
+        self._controls: set[RunControl] = set()
+
+    def drain(self) -> None:
+        """Take no further runs, and stop each run after its current step."""
+        self.draining.set()
+        for control in self._controls:
+            control.request_drain()
+
+    @contextlib.contextmanager
+    def controlling(self, control: RunControl) -> Iterator[None]:
+        """Include a run in :meth:`drain` during a block."""
+        self._controls.add(control)
+        if self.draining.is_set():
+            control.request_drain()
+        try:
+            yield
+        finally:
+            self._controls.remove(control)
+
+    @contextlib.asynccontextmanager
+    async def graph(self, config: Json, purpose: str, context: object = None) -> AsyncIterator[Any]:
+        """Yield the graph that a config names, with the server's saver and store."""
+        name, user = config["configurable"]["graph_id"], config["configurable"].get("langgraph_auth_user")
+        if name not in self.project.graphs:
+            raise HTTPException(404, f"graph {name!r} is not in langgraph.json")
+        graph = self.project.graphs[name]
+        async with contextlib.AsyncExitStack() as stack:
+            if not isinstance(graph, Pregel):
+                offered = {"config": config, "runtime": server_runtime(purpose, user, self.store, context)}
+                graph = graph(**{parameter: offered[kind] for parameter, kind in factory_parameters(graph).items()})
+                if inspect.isawaitable(graph):
+                    graph = await graph
+                if isinstance(graph, contextlib.AbstractAsyncContextManager):
+                    graph = await stack.enter_async_context(graph)
+                elif isinstance(graph, contextlib.AbstractContextManager):
+                    graph = stack.enter_context(graph)
+                if isinstance(graph, StateGraph):
+                    graph = graph.compile()
+            yield graph.copy({"checkpointer": self.saver, "store": self.store})
+
+
+@dataclass
+class Call:
+    """An authenticated request. ``options`` has the checked fields of its query and its body."""
+
+    backend: Backend
+    caller: Caller
+    request: Request
+    permission: str
+    options: Json
+
+    @property
+    def records(self) -> Records:
+        """The server's records."""
+        return self.backend.records
+
+    def id(self, name: str) -> str:
+        """Return an id from the path."""
+        return id_of(self.request.path_params[name], name)
+
+    async def authorize(self, value: Json) -> Filter:
+        """Call the route's authorization handler."""
+        return await self.caller.authorize(self.permission, value)
+
+    async def thread(self, **value: object) -> tuple[Json, Filter]:
+        """Authorize the request for the thread in its path, and return that thread with the filter."""
+        ids: Json = {name: self.id(name) for name in ("thread_id", "run_id") if name in self.request.path_params}
+        allowed = await self.authorize({**ids, **value})
+        return (await self.records.get("threads", ids["thread_id"], allowed))[1], allowed

@@ -1,0 +1,150 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Crons, which start runs on a schedule, as the user who has last changed them."""
+
+from __future__ import annotations
+
+import datetime
+import time
+import uuid
+import zoneinfo
+from collections.abc import Iterator
+
+from starlette.exceptions import HTTPException
+
+from ..._base.cron import UTC, Cron
+from ...aio import AsyncAgent
+from . import _assistants, _records
+from ._admission import REPEATABLE, Admission
+from ._auth import Caller, Filter
+from ._backend import Backend, Call
+from ._records import log, retried
+from ._wire import SORTED, Fields, Json, checked, id_of, new_id, pick, plain, seconds_of, selection, timestamp
+
+OWN: Fields = {"schedule": str, "timezone": str, "end_time": str, "enabled": bool, "on_run_completed": {"delete", "keep"}}
+FIELDS: Fields = {**REPEATABLE, **OWN}
+COUNT: Fields = {"assistant_id": str, "thread_id": str, "metadata": dict, "enabled": bool}
+KEYS = ("cron_id", "assistant_id", "thread_id", "created_at", "updated_at", "next_run_date")
+SEARCH: Fields = {**COUNT, **SORTED, "sort_by": {*KEYS, "end_time"}}
+SHOWN = (*KEYS, *OWN, "payload", "metadata", "user_id")
+
+
+def _next_date(cron: Json) -> str | None:
+    """Return the first scheduled time from now on, or None if the cron is disabled or has ended."""
+    try:
+        zone = zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
+    except (KeyError, ValueError, OSError):
+        raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
+    date = Cron(cron["schedule"], zone).after(datetime.datetime.now(UTC))
+    try:
+        has_ended = cron["end_time"] and date > datetime.datetime.fromisoformat(cron["end_time"].replace("Z", "+00:00"))
+    except (TypeError, ValueError):
+        raise HTTPException(422, "end_time must be a time with an offset, such as 2030-01-01T00:00:00Z") from None
+    return date.isoformat() if cron["enabled"] and not has_ended else None
+
+
+def _due(cron: Json) -> float:
+    return seconds_of(cron["next_run_date"]) if cron.get("next_run_date") else 0
+
+
+def _value(call: Call, **ids: object) -> Json:
+    """Return the argument of an authorization handler, which may change the metadata in either of its two places."""
+    payload = {"metadata": {}, **pick(call.options, REPEATABLE)}
+    return {**pick(call.options, OWN), **ids, "payload": payload, "metadata": payload["metadata"]}
+
+
+async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed: Filter) -> Json:
+    user = call.caller.user
+    metadata = plain({**cron["metadata"], **value["payload"].get("metadata", {}), **value["metadata"]})
+    payload = {**cron["payload"], **plain(value["payload"]), "metadata": metadata}
+    checked(payload.get("config", {}), _assistants.CONFIG, within="config")
+    cron |= {
+        **pick(call.options, OWN),
+        "metadata": metadata,
+        "payload": payload,
+        "user": user,
+        "user_id": user and user["identity"],
+    }
+    cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))["assistant_id"]
+    cron["next_run_date"] = _next_date(cron)
+    if cron["thread_id"] and cron["on_run_completed"] == "delete":
+        raise HTTPException(422, "on_run_completed can delete only the threads of a cron that has no thread of its own")
+    allowed.check_write(cron)
+    await call.records.save(agent, cron, due=_due(cron))
+    return pick(cron, SHOWN)
+
+
+async def create(call: Call) -> Json:
+    """Create a cron, for one thread or with a new thread for each run."""
+    key, thread_id = new_id(), call.id("thread_id") if call.request.path_params else None
+    value = _value(call, cron_id=key, thread_id=thread_id, user_id=call.caller.user and call.caller.user["identity"])
+    allowed = await call.authorize(value)
+    if thread_id:
+        await call.records.get("threads", thread_id, await call.caller.authorize("threads.read", {"thread_id": thread_id}))
+    cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "created_at": timestamp(), "enabled": True}
+    return await _save(call, call.records.agent("crons", key), {**cron, "metadata": {}, "payload": {}}, value, allowed)
+
+
+async def read(call: Call) -> Json:
+    """Return a cron."""
+    allowed = await call.authorize({"cron_id": call.id("cron_id")})
+    return pick((await call.records.get("crons", call.id("cron_id"), allowed))[1], SHOWN)
+
+
+async def update(call: Call) -> Json:
+    """Change a cron. An ``end_time`` of null removes its end."""
+    value = _value(call, cron_id=call.id("cron_id"))
+    allowed = await call.authorize(value)
+    end = pick(await call.request.json(), ["end_time"]) if await call.request.body() else {}
+
+    async def change() -> Json:
+        agent, cron = await call.records.get("crons", call.id("cron_id"), allowed)
+        return await _save(call, agent, cron | end, value, allowed)
+
+    return await retried(change)
+
+
+async def delete(call: Call) -> None:
+    """Delete a cron."""
+    allowed = await call.authorize({"cron_id": call.id("cron_id")})
+    await call.records.get("crons", call.id("cron_id"), allowed)
+    await retried(lambda: call.records.delete_below("crons", call.id("cron_id")))
+
+
+async def _scan(call: Call) -> Iterator[Json]:
+    options = {"metadata": {}, **call.options}
+    if default := call.backend.project.default_assistant(call.options.get("assistant_id", "")):
+        options["assistant_id"] = default["assistant_id"]
+    options |= {name: id_of(text, name) for name, text in pick(options, ("assistant_id", "thread_id")).items()}
+    return call.records.scan("crons", await call.authorize(options), plain(options))
+
+
+async def search(call: Call) -> list[Json]:
+    """Return a page of crons."""
+    names = selection(call.options, SHOWN)
+    return [pick(cron, names) for cron in await _records.page(await _scan(call), call.options)]
+
+
+async def count(call: Call) -> int:
+    """Count crons."""
+    return await _records.count(await _scan(call))
+
+
+async def sweep(backend: Backend, cron_id: str) -> float:
+    """Start a cron's run if it is due. Return the next time, or 0 for none. A repeated call derives the same run id."""
+    agent, cron = await backend.records.find("crons", cron_id)
+    if 0 < _due(cron) <= time.time():
+        run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
+        options = {
+            **cron["payload"],
+            "metadata": {**cron["metadata"], "cron_id": cron_id},
+            "on_completion": cron["on_run_completed"],
+        }
+        try:
+            await Admission(backend, Caller(backend.project.auth, cron["user"]), cron["thread_id"], options, run_id).admit()
+        except HTTPException as error:
+            log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)
+        cron["next_run_date"] = _next_date(cron)
+        await backend.records.save(agent, cron)
+    return _due(cron)

@@ -1,0 +1,182 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Stores threads, runs, assistants and crons as agents, and finds them by tags.
+
+Any process changes a record by compare-and-swap. A thread's ``open`` lists its unfinished runs in order, and its
+``attempt`` counts the executions on the thread, so that only the latest worker can end a run.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import datetime
+import hashlib
+import heapq
+import itertools
+import logging
+import random
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, TypeVar
+
+from starlette.exceptions import HTTPException
+
+from ...aio import AsyncAgent, AsyncHawser
+from ...errors import Conflict, HawserError, NotFound
+from ._auth import ANY, Filter
+from ._wire import MAX_SCAN, Json, seconds_of, timestamp
+
+T = TypeVar("T")
+PREFIX = "server"
+LISTED, OVERFLOW, DUE = "listed:", "overflow", "due"
+MAX_INDEXED, MAX_TAG = 13, 100  # metadata values with a tag; bytes of a readable tag
+MAX_ORDER = 2**53 - 1
+MAX_CONFLICTS = 50
+KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
+log = logging.getLogger("hawserdb")
+
+
+async def retried(change: Callable[[], Awaitable[T]], reload: Callable[[], Awaitable[None]] | None = None) -> T:
+    """Repeat a function that saves records until no other writer interferes. It loads them itself, or ``reload`` does."""
+    for attempt in range(MAX_CONFLICTS):
+        with contextlib.suppress(Conflict):
+            return await change()
+        await asyncio.sleep(random.uniform(0, 0.005 * attempt))  # noqa: S311
+        if reload:
+            await reload()
+    return await change()
+
+
+def contains(value: Any, part: Any) -> bool:
+    """Report whether a JSON value contains the fields and items of another."""
+    if isinstance(part, dict):
+        return isinstance(value, dict) and all(key in value and contains(value[key], item) for key, item in part.items())
+    if isinstance(part, list):
+        return isinstance(value, list) and all(any(contains(each, item) for each in value) for item in part)
+    return bool(value == part)
+
+
+def _tags(metadata: Json) -> list[str]:
+    texts = (f"{key}={value}" for key, value in metadata.items() if isinstance(value, str))
+    return list(dict.fromkeys(text if _is_readable(text) else hashlib.sha256(text.encode()).hexdigest() for text in texts))
+
+
+def _is_readable(text: str) -> bool:
+    return len(text) <= MAX_TAG and text.isascii() and text.isprintable()
+
+
+def _index(agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
+    """Set the update time of a record, and return its tags and its order."""
+    record["updated_at"] = timestamp()
+    tags = _tags(record["metadata"])
+    tags = tags if len(tags) <= MAX_INDEXED else [OVERFLOW]
+    status = [f"status:{record['status']}"] if "status" in record else []
+    tags = ["stateless"] if record.get("is_stateless") else [LISTED + agent.name.split("/")[1], *status, *tags]
+    return tags, int(1e6 * seconds_of(record["updated_at"]))
+
+
+class Records:
+    """The agents below ``server/``. All ids are canonical UUIDs."""
+
+    def __init__(self, hawser: AsyncHawser) -> None:
+        self.hawser = hawser
+
+    def agent(self, *path: str) -> AsyncAgent:
+        """Return a new handle."""
+        return self.hawser.agent("/".join((PREFIX, *path)))
+
+    async def find(self, *path: str) -> tuple[AsyncAgent, Json]:
+        """Return a handle and its record, which is empty if it does not exist."""
+        agent: Any = self.agent(*path)
+        return agent, await agent.load(default={})
+
+    async def get(self, kind: str, key: str, allowed: Filter = ANY) -> tuple[AsyncAgent, Json]:
+        """Return a handle and its record. Raise 404 if the record is missing or is not allowed."""
+        agent, record = await self.find(kind, key)
+        if not record or record.get("is_deleted") or not allowed.allows(record):
+            raise HTTPException(404, f"{kind[:-1]} {key.rpartition('/')[2]} not found")
+        return agent, record
+
+    async def save(self, agent: AsyncAgent, record: Json, others: dict[AsyncAgent, Json] | None = None, *, due: float = 0) -> None:
+        """Save a searchable record atomically with other records. ``due`` sets the time at which the sweeper checks it."""
+        own_tags, own_order = _index(agent, record)
+        states, tags, order = {agent: record, **(others or {})}, {agent: own_tags}, {agent: own_order}
+        if due:
+            timer, _ = await self.find(DUE, agent.name.removeprefix(PREFIX + "/"))
+            states[timer], tags[timer], order[timer] = {"at": due}, [DUE], due_order(due)
+        if len(states) == 1:
+            await agent.save(record, tags=own_tags, order=own_order)
+        else:
+            await self.hawser.save_all(states, tags=tags, order=order)
+
+    async def save_and_wake(self, agent: AsyncAgent, thread: Json) -> None:
+        """Save a thread, and atomically notify its worker."""
+        tags, order = _index(agent, thread)
+        await agent.save(thread, tags=tags, order=order, send=[(self.agent("work", thread["thread_id"]).name, {})])
+
+    async def set_retention(self) -> None:
+        """Make the cluster remove large events with their streams, and the requests of ended runs, which can contain secrets."""
+        try:
+            await self.hawser.set_retention(f"{PREFIX}/large", keep_within=KEEP_LARGE, expire_after=KEEP_LARGE)
+            for kind in ("runs", "work", "crons", DUE):
+                await self.hawser.set_retention(f"{PREFIX}/{kind}", keep_last=1)
+        except HawserError as error:
+            if error.code != "permission_denied":
+                raise
+            log.warning("cannot set retention; an operator must set the policies in the server's reference: %s", error)
+
+    async def delete_below(self, *path: str) -> None:
+        """Delete the agents below a name, and the agent with that name."""
+        async for info in self.hawser.agents(self.agent(*path).name):
+            with contextlib.suppress(NotFound):
+                await self.hawser.agent(info.name).delete()
+
+    def scan(self, kind: str, allowed: Filter, options: Json) -> Iterator[Json]:
+        """Yield the allowed records with the ``metadata`` and ``status`` of a search, last updated first. This blocks."""
+        status = [f"status:{options['status']}"] if "status" in options else []
+        tags = list(dict.fromkeys([*_tags(allowed.equal), *_tags(options.get("metadata", {}))]))[:3]
+        queries = [[*tags, *status], [OVERFLOW, *status]] if tags else [status or [LISTED + kind]]
+        return (record for record in self.tagged(kind, *queries) if matches(record, allowed, options))
+
+    def tagged(self, kind: str, *queries: list[str]) -> Iterator[Json]:
+        """Yield the records that have all tags of any query. This blocks."""
+        hawser, seen = self.hawser.sync, set[str]()
+        lists = (hawser.agents(f"{PREFIX}/{kind}", tags=tags) for tags in queries)
+        for info in heapq.merge(*lists, key=lambda info: -((info.version and info.version.order) or 0)):
+            if len(seen) == MAX_SCAN:
+                raise HTTPException(422, f"the search would read more than {MAX_SCAN} records; filter by a string in metadata")
+            if info.name not in seen and (record := hawser.agent(info.name).load(default=None)):
+                yield record
+            seen.add(info.name)
+
+
+def due_order(seconds: float) -> int:
+    """Return the order that lists the earliest timer first."""
+    return MAX_ORDER - int(1000 * seconds)
+
+
+def matches(record: Json, allowed: Filter, options: Json) -> bool:
+    """Report whether a search may return a record."""
+    if not record or record.get("is_deleted") or not allowed.allows(record):
+        return False
+    names = ("metadata", "status", "graph_id", "assistant_id", "thread_id", "enabled")
+    return all(contains(record.get(name), options[name]) for name in names if name in options)
+
+
+async def page(records: Iterator[Json], options: Json) -> list[Json]:
+    """Return one page of a scan. Any order other than the scan's own reads all records."""
+    key, is_descending = options.get("sort_by", "updated_at"), options.get("sort_order") != "asc"
+    start = options.get("offset", 0)
+
+    def read() -> list[Json]:
+        is_sorted = key == "updated_at" and is_descending
+        ordered = records if is_sorted else sorted(records, key=lambda record: record[key] or "", reverse=is_descending)
+        return list(itertools.islice(ordered, start, start + options.get("limit", 10)))
+
+    return await asyncio.to_thread(read)
+
+
+async def count(records: Iterator[Json]) -> int:
+    """Return the length of a scan."""
+    return await asyncio.to_thread(lambda: sum(1 for _ in records))

@@ -1,0 +1,181 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The routes of the run protocol, in which a client creates a run, and then streams it or waits for it."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+from collections.abc import AsyncGenerator
+
+from starlette.exceptions import HTTPException
+from starlette.responses import Response
+
+from . import _runs, _state
+from ._admission import CREATE, MODES, Admission, Admitted
+from ._backend import Call
+from ._events import END, START, Event
+from ._feed import Feed, final_values, open_seq, with_interrupts
+from ._response import JSON, SSE, OpenResponse, frame, json_response
+from ._wire import Fields, Json, checked, encode, listed
+
+ATTACHED: Fields = {**CREATE, "on_disconnect": {"cancel", "continue"}}
+JOIN: Fields = {"cancel_on_disconnect": bool}
+JOIN_STREAM: Fields = {**JOIN, "stream_mode": [MODES]}
+JOIN_THREAD: Fields = {"stream_mode": [{"run_modes", "lifecycle", "state_update"}]}
+CANCEL: Fields = {**_runs.ACTION, "wait": bool}
+MAX_BATCH = 100  # runs
+
+
+def _path(run: Json) -> str:
+    return f"/threads/{run['thread_id']}/runs/{run['run_id']}"
+
+
+async def _admit(call: Call) -> Admitted:
+    thread_id = call.id("thread_id") if call.request.path_params else None
+    return await Admission(call.backend, call.caller, thread_id, call.options).admit()
+
+
+async def _join(call: Call) -> Admitted:
+    found = Admitted(*await _runs.load(call))
+    if call.options.get("cancel_on_disconnect"):
+        value = {"thread_id": call.id("thread_id"), "action": "interrupt", "metadata": {}}
+        await call.records.get("threads", call.id("thread_id"), await call.caller.authorize("threads.update", value))
+    return found
+
+
+def _last_seq(call: Call) -> int | None:
+    if not (text := call.request.headers.get("last-event-id")):
+        return None
+    if text in ("-", "-1"):  # clients request all events with these ids
+        return 0
+    if not text.isdecimal() or len(text) > 20:
+        raise HTTPException(422, "Last-Event-ID must be the id of an event from this server")
+    return int(text)
+
+
+def _respond(call: Call, found: Admitted, media_type: str, texts: AsyncGenerator[str]) -> Response:
+    """Return a response whose headers name the run, and the route at which the client reconnects."""
+    run, path = found.run, _path(found.run)
+    cancels = call.options.get("cancel_on_disconnect") or call.options.get("on_disconnect") == "cancel"
+    query = ["cancel_on_disconnect=1"] if cancels else []
+    if call.request.method == "GET":
+        query += [f"stream_mode={mode}" for mode in call.options.get("stream_mode", ())]
+    location = f"{path}/{'stream' if media_type == SSE else 'join'}?{'&'.join(query)}".removesuffix("?")
+    cancel_run = functools.partial(_runs.cancel, call.records, run["thread_id"], run["run_id"], found.allowed) if cancels else None
+    return OpenResponse(media_type, texts, call.backend.drained, {"Content-Location": path, "Location": location}, cancel_run)
+
+
+def _frame(event: Event) -> str:
+    if event.mode == END:
+        error = json.loads(event.text).get("error")
+        return frame("error", json.dumps(error), event.seq) if error else ""
+    if event.mode == START or (event.protocol != "run" and (event.mode != "values" or event.namespace)):
+        return ""
+    return frame("|".join((event.mode.removesuffix("-tuple"), *event.namespace)), event.text, event.seq)
+
+
+async def _run_frames(call: Call, found: Admitted, since: int) -> AsyncGenerator[str]:
+    if not since:
+        yield frame("metadata", json.dumps({"run_id": found.run["run_id"], "thread_id": found.run["thread_id"], "attempt": 1}), 1)
+    modes = listed(call.options.get("stream_mode") or list(MODES))
+    feed = Feed(call, found.thread, found.allowed, lambda mode: mode.partition("/")[0] in modes)
+    async with contextlib.aclosing(feed.of_run(found.run)) as batches:
+        async for batch in batches:
+            yield "".join(_frame(event) for event in batch if event.seq > since)
+
+
+async def _result(call: Call, found: Admitted, *, with_values: bool = True) -> AsyncGenerator[str]:
+    if not (outcome := found.run.get("outcome")):
+        batches = Feed(call, found.thread, found.allowed, lambda _: False).of_run(found.run)
+        ends = [json.loads(event.text) async for batch in batches for event in batch if event.mode == END]
+        outcome = ends[0] if ends else {"error": {"error": "NotFound", "message": "the thread was deleted"}}
+    if not with_values:
+        yield "null"
+    elif "error" in outcome:
+        yield json.dumps({"__error__": outcome["error"]})
+    else:
+        _, thread = await call.records.get("threads", found.run["thread_id"], found.allowed)
+        yield encode(with_interrupts(await final_values(call, thread, outcome), outcome)).decode()
+
+
+async def create(call: Call) -> Response:
+    """Start a run in the background."""
+    found = await _admit(call)
+    return json_response(_runs.view(found.run, found.thread), {"Content-Location": _path(found.run)})
+
+
+async def create_batch(call: Call) -> list[Json]:
+    """Start several runs, in order. If one is refused, the earlier runs continue."""
+    if len(requests := call.options["items"]) > MAX_BATCH:
+        raise HTTPException(422, f"a batch may have at most {MAX_BATCH} runs")
+    admissions = [Admission(call.backend, call.caller, None, checked(options, CREATE)) for options in requests]
+    return [_runs.view(found.run, found.thread) for found in [await admission.admit() for admission in admissions]]
+
+
+async def stream(call: Call) -> Response:
+    """Start a run, and stream its events."""
+    found = await _admit(call)
+    return _respond(call, found, SSE, _run_frames(call, found, 0))
+
+
+async def wait(call: Call) -> Response:
+    """Start a run, and return its final state."""
+    found = await _admit(call)
+    return _respond(call, found, JSON, _result(call, found))
+
+
+async def join_stream(call: Call) -> Response:
+    """Stream the events of a run, from its start or after ``Last-Event-ID``."""
+    found = await _join(call)
+    return _respond(call, found, SSE, _run_frames(call, found, _last_seq(call) or 0))
+
+
+async def join(call: Call) -> Response:
+    """Return the final state of a run."""
+    found = await _join(call)
+    return _respond(call, found, JSON, _result(call, found))
+
+
+async def cancel(call: Call) -> Response | None:
+    """Cancel a run, and optionally wait for its end."""
+    action = call.options.get("action", "interrupt")
+    found = Admitted(*await _runs.load(call, action=action, metadata={}))
+    if (
+        not await _runs.cancel(call.records, call.id("thread_id"), call.id("run_id"), found.allowed, action)
+        and action == "rollback"
+    ):
+        raise HTTPException(409, f"run {call.id('run_id')} has ended, so it cannot be rolled back")
+    if call.options.get("wait"):
+        _, found.thread = await call.records.get("threads", call.id("thread_id"), found.allowed)
+        if _runs.entry_of(found.thread, call.id("run_id")):
+            return _respond(call, found, JSON, _result(call, found, with_values=False))
+    return None
+
+
+async def join_thread(call: Call) -> Response:
+    """Stream the events of a thread's open and future runs."""
+    thread, allowed = await call.thread()
+    modes, last = call.options.get("stream_mode") or ["run_modes"], _last_seq(call)
+    since = open_seq(thread) if last is None else last
+
+    async def frames_of(event: Event) -> list[tuple[int, str]]:
+        frames = [(event.seq, _frame(event))] if "run_modes" in modes else []
+        if event.mode == END and "state_update" in modes and event.seq + 1 > since:
+            _, current = await call.records.get("threads", thread["thread_id"], allowed)
+            state = _state.view(await _state.snapshot(call.backend, current, call.caller.user))
+            frames.append((event.seq + 1, frame("state_update", encode(state).decode(), event.seq + 1)))
+        if event.mode in (START, END) and {"run_modes", "lifecycle"}.intersection(modes):
+            seq, fields = (event.seq + 2, {"status": "run_done"}) if event.mode == END else (event.seq, json.loads(event.text))
+            frames.append((seq, frame("metadata", json.dumps({"run_id": event.run_id, **fields}), seq)))
+        return frames
+
+    async def texts() -> AsyncGenerator[str]:
+        async with contextlib.aclosing(Feed(call, thread, allowed, lambda _: "run_modes" in modes).of_thread(since)) as batches:
+            async for batch in batches:
+                yield "".join([text for event in batch for seq, text in await frames_of(event) if seq > since])
+
+    location = f"/threads/{thread['thread_id']}/stream?stream_mode={','.join(modes)}"
+    return OpenResponse(SSE, texts(), call.backend.drained, {"Location": location})

@@ -1,0 +1,146 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads and updates the checkpoints of a thread."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator
+from typing import Any
+
+from langgraph.errors import InvalidUpdateError
+from langgraph.types import StateSnapshot
+from starlette.exceptions import HTTPException
+
+from ._auth import Filter
+from ._backend import Backend, Call, config_for
+from ._records import retried
+from ._wire import PAGE, Fields, Json, checked, pick, selection
+
+CHECKPOINT: Fields = {"thread_id": str, "checkpoint_ns": str, "checkpoint_id": str, "checkpoint_map": dict}
+READ: Fields = {"subgraphs": bool, "select": [str], "checkpoint": dict}
+UPDATE: Fields = {"values": object, "as_node": str, "checkpoint": dict, "checkpoint_id": str}
+HISTORY: Fields = {"limit": PAGE["limit"], "before": (str, dict), "metadata": dict, "checkpoint": dict, "select": [str]}
+SHOWN = ("values", "next", "tasks", "checkpoint", "metadata", "created_at", "parent_checkpoint", "interrupts")
+OWN_TIMEOUT = 30.0  # seconds
+
+
+def checkpoint_in(options: Json) -> Json:
+    """Return the keys of ``configurable`` that select a checkpoint. They never select another thread."""
+    given = {**checked(options.get("checkpoint", {}), CHECKPOINT, within="checkpoint"), **pick(options, ["checkpoint_id"])}
+    return {key: value for key, value in given.items() if value and key != "thread_id"}
+
+
+def _config(backend: Backend, thread: Json, user: Json | None, checkpoint: Json) -> Json | None:
+    """Return the config of a thread, or None if the thread has no graph yet."""
+    graph_id = thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
+    if "graph_id" not in thread and graph_id not in backend.project.graphs:
+        return None
+    ids = {"checkpoint_ns": "", **checkpoint, "thread_id": thread["thread_id"], "graph_id": graph_id}
+    return config_for(thread["config"], user, ids)
+
+
+async def snapshot(
+    backend: Backend, thread: Json, user: Json | None, checkpoint: Json | None = None, *, subgraphs: bool = False
+) -> StateSnapshot:
+    """Return the state of a thread, by default its newest state."""
+    state = StateSnapshot({}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ())
+    if config := _config(backend, thread, user, checkpoint or {}):
+        async with backend.graph(config, "threads.read") as graph:
+            state = await graph.aget_state(config, subgraphs=subgraphs)
+    if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
+        raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
+    return state
+
+
+def questions(state: StateSnapshot) -> list[Any]:
+    """Return the interrupts that wait for an answer. A snapshot also lists those of tasks that have finished since."""
+    return [each for task in state.tasks if not task.result for each in task.interrupts]
+
+
+def status_of(state: StateSnapshot) -> str:
+    """Return the status of a thread that has no open run."""
+    return "interrupted" if state.next or questions(state) else "idle"
+
+
+def checkpoint_of(config: Any) -> Json | None:
+    """Return the checkpoint that a config names, as clients see it."""
+    return {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)} if config else None
+
+
+def view(state: StateSnapshot) -> Json:
+    """Return a state as clients see it."""
+    tasks = [
+        {
+            **pick(task._asdict(), ("id", "name", "path", "interrupts", "result")),
+            "error": str(task.error) if task.error else None,
+            "checkpoint": checkpoint_of(task.state) if isinstance(task.state, dict) else None,
+            "state": view(task.state) if isinstance(task.state, StateSnapshot) else None,
+        }
+        for task in state.tasks
+    ]
+    return {
+        **pick(state._asdict(), ("values", "next", "created_at", "interrupts")),
+        "tasks": tasks,
+        "metadata": state.metadata or {},
+        "checkpoint": checkpoint_of(state.config),
+        "parent_checkpoint": checkpoint_of(state.parent_config),
+    }
+
+
+async def read(call: Call) -> Json:
+    """Return one state of a thread."""
+    thread, _ = await call.thread()
+    checkpoint = checkpoint_in({**call.options, **call.request.path_params})
+    state = await snapshot(call.backend, thread, call.caller.user, checkpoint, subgraphs=call.options.get("subgraphs", False))
+    return pick(view(state), selection(call.options, SHOWN))
+
+
+async def history(call: Call) -> list[Json]:
+    """Return the states of a thread, newest first."""
+    thread, _ = await call.thread()
+    options, names = call.options, selection(call.options, SHOWN)
+    if before := options.get("before"):
+        given = {"checkpoint_id": before} if isinstance(before, str) else before.get("configurable", before)
+        before = {"configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")}
+    if not (config := _config(call.backend, thread, call.caller.user, checkpoint_in(options))):
+        return []
+    async with call.backend.graph(config, "threads.read") as graph:
+        states = graph.aget_state_history(config, filter=options.get("metadata"), before=before, limit=options.get("limit", 10))
+        return [pick(view(state), names) async for state in states]
+
+
+@contextlib.asynccontextmanager
+async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIterator[None]:
+    """Keep workers away from the checkpoints of a thread during a block. Raise 409 if the thread has an open run."""
+
+    async def check() -> None:
+        if (await backend.records.get("threads", thread_id, allowed))[1]["open"]:
+            raise HTTPException(409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it")
+
+    await check()
+    async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT):
+        await check()
+        yield
+
+
+async def update(call: Call) -> Json:
+    """Save a checkpoint with changed values."""
+    thread, allowed = await call.thread()
+    backend, options, user = call.backend, call.options, call.caller.user
+    if not (config := _config(backend, thread, user, checkpoint_in(options))):
+        raise HTTPException(409, "the thread has no graph yet; start a run, or set graph_id in the thread's metadata")
+
+    async def set_status() -> None:
+        agent, current = await call.records.get("threads", thread["thread_id"])
+        if not current["open"]:
+            await call.records.save(agent, {**current, "status": status_of(await snapshot(backend, current, user))})
+
+    async with own_idle(backend, thread["thread_id"], allowed), backend.graph(config, "threads.update") as graph:
+        try:
+            saved = checkpoint_of(await graph.aupdate_state(config, options.get("values"), options.get("as_node")))
+        except (InvalidUpdateError, ValueError) as error:
+            raise HTTPException(422, f"the graph rejects the update: {error}") from None
+        await retried(set_status)
+    return {"checkpoint": saved, "configurable": saved}

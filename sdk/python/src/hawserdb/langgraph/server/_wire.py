@@ -1,0 +1,165 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks the fields of requests, and encodes responses."""
+
+from __future__ import annotations
+
+import base64
+import dataclasses
+import datetime
+import decimal
+import json
+import pathlib
+import uuid
+from collections import deque
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any
+
+import orjson
+from langgraph.types import Interrupt, Send
+from pydantic import BaseModel
+from starlette.exceptions import HTTPException
+
+Json = dict[str, Any]
+Fields = Mapping[str, Any]
+"""The rule for each field: a type, a range, a set of strings, ``[rule]`` for a list, or a tuple of alternatives."""
+
+MAX_SCAN = 10_000  # records that one search reads
+PAGE: Fields = {"limit": range(1, 1001), "offset": range(MAX_SCAN)}
+SORTED: Fields = {**PAGE, "sort_order": {"asc", "desc"}, "select": [str]}
+IF_EXISTS = {"raise", "do_nothing"}
+TYPES = {str: "a string", dict: "an object", list: "a list", bool: "true or false", int: "an integer", float: "a number"}
+
+
+def unsupported(name: str) -> HTTPException:
+    """Return the error for an option that the server does not implement."""
+    return HTTPException(422, f"{name} is not supported by Hawser's server")
+
+
+def checked(given: object, fields: Fields, *, required: Collection[str] = (), within: str = "") -> Json:
+    """Return the fields of an object that are not null. Raise 422 for an unknown, missing or malformed field."""
+    if not isinstance(given, dict):
+        raise HTTPException(422, f"{within or 'the body'} must be a JSON object")
+    prefix = within and within + "."
+    found = {name: value for name, value in given.items() if value is not None}
+    for name, value in found.items():
+        if name not in fields:
+            raise unsupported(prefix + name)
+        if not _fits(value, fields[name]):
+            raise HTTPException(422, f"{prefix}{name} must be {_describe(fields[name])}")
+    for name in required:
+        if name not in found:
+            raise HTTPException(422, f"{prefix}{name} is required")
+    return found
+
+
+def _fits(value: object, rule: Any) -> bool:
+    if isinstance(rule, tuple):
+        return any(_fits(value, each) for each in rule)
+    if isinstance(rule, list):
+        return isinstance(value, list) and all(_fits(item, rule[0]) for item in value)
+    if isinstance(rule, (set, range)):
+        return type(value) is (str if isinstance(rule, set) else int) and value in rule
+    return rule is object or type(value) is rule
+
+
+def _describe(rule: Any) -> str:
+    if isinstance(rule, tuple):
+        return ", or ".join(map(_describe, rule))
+    if isinstance(rule, list):
+        return f"a list in which each item is {_describe(rule[0])}"
+    if isinstance(rule, range):
+        return f"an integer from {rule[0]} to {rule[-1]}"
+    return "one of " + ", ".join(sorted(rule)) if isinstance(rule, set) else TYPES[rule]
+
+
+def from_query(texts: Sequence[str], rule: Any) -> object:
+    """Decode a query parameter. Python's client repeats the parameter for a list, and JavaScript's client sends JSON."""
+    if not any(texts):
+        return None
+    try:
+        value = orjson.loads(texts[-1]) if rule is not str else texts[-1]
+    except ValueError:
+        value = texts[-1]
+    if isinstance(rule, list):
+        return value if isinstance(value, list) else [part for text in texts for part in text.split(",")]
+    return bool(value) if rule is bool and value in (0, 1) else value
+
+
+def id_of(text: str, name: str) -> str:
+    """Return a UUID in its canonical form, which is safe within the name of an agent."""
+    try:
+        return str(uuid.UUID(text))
+    except ValueError:
+        raise HTTPException(422, f"{name} must be a UUID") from None
+
+
+def new_id() -> str:
+    """Return a random id."""
+    return str(uuid.uuid4())
+
+
+def timestamp() -> str:
+    """Return the current time, in a form that sorts as text."""
+    return datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="microseconds")
+
+
+def seconds_of(text: str) -> float:
+    """Convert a timestamp to seconds since 1970."""
+    return datetime.datetime.fromisoformat(text).timestamp()
+
+
+def listed(value: Any) -> list[Any]:
+    """Return a list unchanged, and any other value as a list with one item."""
+    return value if isinstance(value, list) else [value]
+
+
+def selection(options: Json, names: Sequence[str]) -> Sequence[str]:
+    """Return the fields that the option ``select`` names, by default all."""
+    for name in options.get("select", ()):
+        if name not in names:
+            raise unsupported(f"select {name!r}")
+    return options.get("select") or names
+
+
+def pick(record: Mapping[str, Any], names: Collection[str]) -> Json:
+    """Return the named fields of a record, as far as they exist."""
+    return {name: record[name] for name in names if name in record}
+
+
+def encode(value: object) -> bytes:
+    """Encode a graph's value as one line of JSON. An object without a JSON form becomes null."""
+    options = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASSTHROUGH_DATACLASS
+    try:
+        return orjson.dumps(value, _convert, options)
+    except TypeError:  # orjson rejects lone surrogates and very large integers
+        return json.dumps(value, default=_convert, skipkeys=True, ensure_ascii=False).encode(errors="replace")
+
+
+def plain(value: object) -> Any:
+    """Return a copy of a value that contains only JSON types."""
+    return json.loads(encode(value))
+
+
+def _convert(value: Any) -> object:
+    if isinstance(value, BaseModel):
+        return value.model_dump()
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        if isinstance(value, Interrupt):
+            return {name: item for name, item in fields.items() if item is not None or name == "value"}
+        return fields
+    if isinstance(value, Send):
+        return {"node": value.node, "input": value.arg}
+    if isinstance(value, BaseException):
+        return {"error": type(value).__name__, "message": str(value)}
+    if isinstance(value, (bytes, bytearray)):
+        return base64.b64encode(value).decode()
+    if isinstance(value, Mapping):
+        return dict(value)
+    if isinstance(value, (Sequence, set, frozenset, deque)):
+        return list(value)
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    return str(value) if isinstance(value, (decimal.Decimal, uuid.UUID, pathlib.PurePath, datetime.timedelta)) else None

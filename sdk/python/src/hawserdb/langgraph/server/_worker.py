@@ -1,0 +1,201 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Executes runs. One step of ``serve`` makes one attempt at the next run of a thread.
+
+The claim on ``server/work/THREAD`` fences the events, and the claim on the saver's thread fences the checkpoints. The
+records are saved by compare-and-swap, after a check of the claims; a later attempt begins by changing the thread's record.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+
+from langgraph.errors import GraphDrained
+
+from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
+from ...errors import Fenced, HawserError, OwnershipLost
+from . import _runs
+from ._backend import Backend
+from ._events import END, START, EventWriter, Part
+from ._invoke import invoke
+from ._records import PREFIX, log, retried
+from ._state import OWN_TIMEOUT, questions, snapshot, status_of
+from ._tasks import background
+from ._wire import Json, pick, plain
+
+MAX_CRASHES = 3  # failed attempts at one checkpoint
+MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
+MAX_MESSAGE = 4000  # characters of an error
+GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
+WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
+
+
+async def work(backend: Backend) -> None:
+    """Execute runs until the process has drained."""
+
+    async def step(turn: AsyncServeTurn[Json]) -> None:
+        await Attempt(backend, turn).make()
+
+    await backend.hawser.serve(
+        f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=GRACE
+    )
+
+
+def _delay(entry: Json) -> float:
+    return 0 if "attempt" in entry or "cancel" in entry else max(float(entry.get("not_before", 0)) - time.time(), 0)
+
+
+def _failure(kind: str, message: str, status: str = "error") -> Json:
+    return {"status": status, "error": plain({"error": kind, "message": message[:MAX_MESSAGE]})}
+
+
+class Attempt:
+    """One attempt at a run. If it raises an error, ``serve`` makes another attempt."""
+
+    _agent: AsyncAgent
+    _thread: Json
+    _run_agent: AsyncAgent
+    _run: Json
+    _own: AsyncOwned
+
+    def __init__(self, backend: Backend, turn: AsyncServeTurn[Json]) -> None:
+        self._backend, self._records, self._turn = backend, backend.records, turn
+        self._thread_id = turn.agent.name.rpartition("/")[2]
+        self._continues = False  # whether an earlier attempt has stored the run's input
+        self._is_idle = False  # whether the graph is known to have no work left
+
+    @property
+    def _entry(self) -> Json:
+        """The run's entry in its thread. It is empty if the run has ended, or the thread is deleted."""
+        return _runs.entry_of(self._thread, self._run["run_id"])
+
+    async def make(self) -> None:
+        """Execute the thread's next run, if one is due, and set the time of the next step."""
+        await self._turn.receive()
+        await self._load()
+        entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, _delay(entry)), default=None)
+        if entry and not _delay(entry) and not self._backend.draining.is_set():
+            self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
+            async with self._backend.saver.own(self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT) as self._own:
+                if await retried(self._begin, self._load):
+                    await self._execute()
+        if self._thread["open"]:
+            self._turn.sleep_for(max(min(map(_delay, self._thread["open"])), WATCH_DELAY * self._backend.draining.is_set()))
+        else:
+            self._turn.sleep_until(None)
+
+    async def _load(self) -> None:
+        self._agent, thread = await self._records.find("threads", self._thread_id)
+        self._thread = thread if thread and not thread.get("is_deleted") else {"open": []}
+
+    def _check(self) -> None:
+        self._turn.check()
+        self._own.check()
+
+    async def _begin(self) -> bool:
+        """Count the attempt, and report whether the run is still open."""
+        if not (entry := self._entry):
+            return False
+        thread, run = self._thread, self._run
+        thread["attempt"] += 1
+        if "attempt" in entry:
+            run_id, checkpoint = await asyncio.to_thread(self._backend.saver.position, self._thread_id)
+            entry.update(crashes=entry["crashes"] + 1 if entry.get("checkpoint") == checkpoint else 1, checkpoint=checkpoint)
+            self._continues = run_id == run["run_id"]
+        else:
+            entry.update(first_attempt=thread["attempt"], crashes=0, version=self._agent.head + 1)
+        entry["attempt"] = thread["attempt"]
+        if "cancel" not in entry:
+            thread.update(pick(run, ("graph_id", "assistant_id")), config=run["request"]["config"])
+        self._check()
+        await self._records.save(self._agent, thread)
+        return True
+
+    async def _execute(self) -> None:
+        entry = self._entry
+        events = EventWriter(self._records, self._turn, self._run, entry["attempt"])
+        start = {"attempt": entry["attempt"] - entry["first_attempt"] + 1, "graph_id": self._run["graph_id"]}
+        async with events.sending():
+            await events.add(Part(START, {**start, "answers": entry["answers"]}))
+            result = await self._call_graph(events)
+            if result and (outcome := await retried(lambda: self._end(result), self._load)):
+                await events.add(Part(END, outcome))
+
+    async def _call_graph(self, events: EventWriter) -> Json | None:
+        """Return the run's status and error, or None if another process must continue the run."""
+        if "cancel" in self._entry:
+            return {"status": "interrupted"}
+        if self._entry["crashes"] >= MAX_CRASHES:
+            return _failure("RunCrashed", f"{MAX_CRASHES} attempts have stopped at the same checkpoint; see the servers' logs")
+        timeout = self._backend.run_timeout
+        async with (
+            background(invoke(self._backend, self._run, events, continues=self._continues)) as graph,
+            background(self._await_cancellation()) as cancellation,
+        ):
+            done, _ = await asyncio.wait([graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        if not done:
+            return _failure("TimeoutError", f"the run has exceeded the server's --run-timeout of {timeout:g} s", "timeout")
+        if graph not in done:
+            cancellation.result()
+            return {"status": "interrupted"}
+        try:
+            self._is_idle = not graph.result()
+        except GraphDrained:
+            return None
+        except (Exception, asyncio.CancelledError) as error:
+            if isinstance(error, (Fenced, OwnershipLost)) or (isinstance(error, HawserError) and error.retry != "never"):
+                raise
+            log.exception("run %s of thread %s has failed", self._run["run_id"], self._thread_id)
+            return _failure(type(error).__name__, str(error))
+        return {"status": "success"}
+
+    async def _await_cancellation(self) -> None:
+        await asyncio.sleep(WATCH_DELAY)
+        while self._entry and "cancel" not in self._entry:
+            await self._turn.agent.receive()  # a later step consumes the message
+            await self._load()
+
+    async def _end(self, result: Json) -> Json | None:
+        """Save and return the run's outcome, unless its thread is deleted."""
+        if not (entry := self._entry):
+            return None
+        self._check()
+        if entry.get("cancel") == "rollback":
+            await self._roll_back(entry)
+            result, self._is_idle = {"status": "interrupted"}, False
+        thread, outcome = self._thread, {**result, "attempt": entry["attempt"]}
+        thread["status"] = "error" if "error" in result else "idle"
+        if "error" not in result and not self._is_idle:
+            await self._inspect(outcome)
+        outcome["checkpoint_id"] = self._backend.saver.newest(self._thread_id)
+        thread["ended"] = [*thread["ended"], pick(entry, ("run_id", "position", "first_attempt", "attempt"))][-MAX_ENDED:]
+        self._turn.check()
+        await _runs.end(self._records, self._agent, thread, self._run_agent, self._run, outcome)
+        return outcome
+
+    async def _inspect(self, outcome: Json) -> None:
+        """Read the state, to set the thread's status and the questions of the outcome."""
+        try:
+            state = await snapshot(self._backend, self._thread, self._run["user"])
+        except Exception as error:  # a graph factory that keeps failing must not keep the run open
+            if isinstance(error, HawserError) and error.retry != "never":
+                raise
+            log.exception("cannot read the state of thread %s", self._thread_id)
+            outcome.update(_failure(type(error).__name__, str(error)))
+            self._thread["status"] = "error"
+            return
+        if outcome["status"] == "success":
+            outcome.update(is_paused=status_of(state) == "interrupted", interrupts=plain(questions(state)))
+        if outcome.get("is_paused") or questions(state):
+            self._thread["status"] = "interrupted"
+
+    async def _roll_back(self, entry: Json) -> None:
+        """Restore the checkpoints as of the save with which the run's first attempt began."""
+        async for version in self._agent.versions():
+            if version.number == entry["version"]:
+                await asyncio.to_thread(self._backend.saver.roll_back, self._own.sync, version.created_at)
+                return
+        entry["cancel"] = "interrupt"
+        log.warning("run %s is only interrupted, because its thread's record has lost the version of its start", entry["run_id"])

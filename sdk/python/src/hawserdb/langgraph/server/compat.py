@@ -1,0 +1,53 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Every use of the private parts of langgraph-sdk and langchain-core, which have no public API for a server."""
+
+from __future__ import annotations
+
+import os
+import types
+from typing import Any
+
+from langgraph.store.base import BaseStore
+from langgraph_sdk import Auth
+
+from ..._adapters.release import Release
+
+RELEASE = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17")
+
+with RELEASE.checked({f"langgraph_sdk.Auth.{name}": "" for name in ("_authenticate_handler", "_global_handlers", "_handlers")}):
+    from langchain_core.language_models._compat_bridge import message_to_events as message_to_events
+    from langgraph_sdk._async import client as _client
+    from langgraph_sdk.runtime import _ExecutionRuntime, _ReadRuntime
+
+RELEASE.check({"langgraph_sdk._async.client._registered_transports": ""})
+
+
+def connect_local_clients(app: object) -> None:
+    """Make each later ``get_client()`` without a URL call an ASGI application."""
+    os.environ["__LANGGRAPH_DEFER_LOOPBACK_TRANSPORT"] = "true"
+    vars(_client)["_registered_transports"] = types.SimpleNamespace(append=lambda transport: setattr(transport, "app", app))
+
+
+def authenticator_of(auth: Auth) -> Any:
+    """Return the function of ``@auth.authenticate``, or None."""
+    return auth._authenticate_handler
+
+
+def handler_of(auth: Auth, resource: str, action: str) -> Any:
+    """Return the most specific function of ``@auth.on``, or None."""
+    candidates = [auth._handlers.get(key) for key in ((resource, action), (resource, "*"), ("*", action))]
+    return next((handlers[-1] for handlers in (*candidates, auth._global_handlers) if handlers), None)
+
+
+def resources_of(auth: Auth) -> set[str]:
+    """Return the resources that have handlers."""
+    return {resource for resource, _ in auth._handlers}
+
+
+def server_runtime(purpose: Any, user: Any, store: BaseStore, context: Any) -> object:
+    """Return the ``ServerRuntime`` for a graph factory."""
+    if purpose == "threads.create_run":
+        return _ExecutionRuntime(access_context=purpose, user=user, store=store, context=context)
+    return _ReadRuntime(access_context=purpose, user=user, store=store)
