@@ -88,6 +88,15 @@ def test_a_waiting_branch_does_not_hide_a_change_in_another_branch(db):
     assert findings(db, order)[0][0] == check.ASKS
 
 
+def test_a_question_inside_a_step_counts_only_while_that_step_is_unfinished(db):
+    order = durable.workflow(lambda run: [run.step("turn", lambda: run.ask("Pay?")), run.sleep(DAY)])
+    advance(db, order, "r")
+    assert findings(db, order)[0][0] == check.UNCHECKED
+    durable.answer("r", "yes")
+    advance(db, order, "r")
+    assert findings(db, order) == [(check.CONTINUES, "")]
+
+
 def test_a_step_that_a_worker_is_running_is_no_question(db):
     began, checked = threading.Event(), threading.Event()
     order = durable.workflow(lambda run: run.step("pay", lambda: began.set() or checked.wait(120), once=True))

@@ -7,9 +7,14 @@ from __future__ import annotations
 
 import collections
 import concurrent.futures
+import contextlib
+import contextvars
 import functools
+import gc
 import multiprocessing
 import os
+import queue
+import sys
 import threading
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
@@ -18,6 +23,7 @@ from typing import NamedTuple
 from .._base.errors import Invalid, NotFound
 from .._client.client import Hawser
 from .._engine import kinds
+from .._engine.journal import name_of_question
 from .._engine.retry import reopen
 from .._tasks.calls import in_thread
 from .dry_run import DryRun, JournalCopy
@@ -59,9 +65,15 @@ def check_module(module: str, runs: Mapping[str, Mapping[str, str]], *, loop_per
         return
     batches = [dict(items[first : first + BATCH]) for first in range(0, len(items), BATCH)]
     processes = min(os.cpu_count() or 1, MAX_PROCESSES)
-    with concurrent.futures.ProcessPoolExecutor(processes, multiprocessing.get_context("spawn")) as pool:
+    with concurrent.futures.ProcessPoolExecutor(processes, multiprocessing.get_context("spawn"), _tune_process) as pool:
         for findings in pool.map(functools.partial(_check_batch, module, loop_per_run), batches):
             yield from findings
+
+
+def _tune_process() -> None:
+    """Trade latency for throughput: let a replay end before its thread is preempted, or its objects are scanned."""
+    sys.setswitchinterval(0.05)
+    gc.set_threshold(100_000)
 
 
 def _check_batch(module: str, loop_per_run: bool, runs: Mapping[str, Mapping[str, str]]) -> list[Finding]:
@@ -84,18 +96,26 @@ class Checker:
 
     def check(self, runs: Mapping[str, Mapping[str, str]]) -> Iterator[Finding]:
         """Yield a finding for each run of :func:`unfinished`. Raise TimeoutError if the replays hang."""
-        waiting, running = collections.deque(runs), dict[Future[tuple[str, str]], str]()
-        while waiting or running:
-            while waiting and len(running) < THREADS:
-                run = waiting.popleft()
-                running[in_thread(self._check_run, run, runs[run])] = run
-            ended = concurrent.futures.wait(running, TIMEOUT, concurrent.futures.FIRST_COMPLETED).done
-            if not ended:
-                run = next(iter(running.values()))
-                raise TimeoutError(f"the replay of run {run!r} has not ended after {TIMEOUT:g} s; move slow code into a step")
-            for future in ended:
-                run = running.pop(future)
-                yield Finding(run, display_name(runs[run].get(WORKFLOW, "")), *future.result())
+        waiting, unchecked = collections.deque(runs), dict(runs)
+        ended = queue.SimpleQueue[tuple[str, Future[tuple[str, str]]]]()
+
+        def work() -> None:
+            with contextlib.suppress(IndexError):
+                while True:
+                    run = waiting.popleft()
+                    ended.put((run, contextvars.copy_context().run(in_thread, self._check_run, run, runs[run], is_here=True)))
+
+        for _ in range(min(THREADS, len(runs))):
+            in_thread(work)  # the threads of an executor would keep the process alive after a replay hangs
+        try:
+            while unchecked:
+                run, future = ended.get(timeout=TIMEOUT)
+                yield Finding(run, display_name(unchecked.pop(run).get(WORKFLOW, "")), *future.result())
+        except queue.Empty:
+            run = next(iter(unchecked))
+            raise TimeoutError(f"the replay of run {run!r} has not ended after {TIMEOUT:g} s; move slow code into a step") from None
+        finally:
+            waiting.clear()
 
     def _has_threads(self) -> bool:
         return not all(one in self._earlier_threads or one.name.startswith("hawserdb") for one in threading.enumerate())
@@ -136,15 +156,20 @@ class Checker:
         opened = [text for text in journal.open_questions() if text not in earlier]
         if unplanned := dry_run.questions or [text for text in opened if text not in asked]:
             return ASKS, unplanned[0]
-        missing = dry_run.unreached() + [text for text in earlier if text not in asked and _is_programs(journal, text)]
+        missing = dry_run.unreached() + [text for text in earlier if text not in asked and _is_workflows(journal, text)]
         if any(asked[text].is_side for text in journal.open_questions() if text in asked and text in earlier):
             missing = []  # that question has stopped the other branches, as it did before
         if (new := dry_run.new + opened) and (missing or was_sleeping):
             return ADDED, f"{new[0]!r} is new" + (f", and precedes or replaces {missing[0]!r}" if missing else "")
+        if hidden := dry_run.hidden():
+            return UNCHECKED, f"step {hidden[0]!r} is unfinished, and the check cannot replay the records inside it"
         return CONTINUES, f"the code has not reached {missing[0]!r}" if missing else ""
 
 
-def _is_programs(journal: Journal, question: str) -> bool:
+def _is_workflows(journal: Journal, question: str) -> bool:
+    """Report whether the workflow itself has asked a question, outside of its steps."""
+    if journal.about.get("asked", {}).get(name_of_question(question), {}).get("step"):
+        return False
     return question in journal.questions and kinds.kind_of(question, journal.questions[question]) in (kinds.PROGRAM, "")
 
 

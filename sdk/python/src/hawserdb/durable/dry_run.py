@@ -68,6 +68,7 @@ class DryRun:
         self.questions: list[str] = []
         """The questions that the engine asks because the code differs from the records."""
         self._reached: list[Step] = []
+        self._unfinished: list[str] = []
         self._replaying: set[Step] = set()
         self._withheld: set[Step] = set()
         self._loops: set[asyncio.AbstractEventLoop] = set()
@@ -83,6 +84,13 @@ class DryRun:
             for key, record in records.items()
             if not (key in taken or record.keys() & {"in", "optional", "bypassed"} or is_dormant(record, records))
         ]
+
+    def hidden(self) -> list[str]:
+        """Return the keys of the withheld steps that contain recorded steps or questions. A worker replays those records too."""
+        journal = self._execution.journal
+        outer = {record.get("in") for record in journal.steps().values()}
+        outer |= {entry.get("step") for entry in journal.about.get("asked", {}).values()}
+        return [key for key in self._unfinished if key in outer]
 
     def _intercept(self, subject: Step | Scope, event: events.Event, found: Commands) -> Commands:
         if isinstance(subject, Step):
@@ -119,6 +127,7 @@ class DryRun:
         self._withheld.add(step)
         if step.op.kind is Kind.STEP:
             step.scope.attempting.add(step)
+            self._unfinished.append(step.key)
         if not (step.record or step.scope.outer or self._execution.closed.done()):
             self.new.append(step.key)
         if step.op.is_async:

@@ -4,6 +4,7 @@
 """The deploy check: its verdict on each run must equal what a worker with the same code then does.
 
 A plan is one of ``runs`` that ends before its first deploy. With ``bug``, the new code raises an error before that operation.
+With ``enclosed``, the whole body of each workflow is one step, like the turn of a chat.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from model.runs import programs
 
 __all__ = ["OPTIONAL", "generate", "play", "sources"]
 
-OPTIONAL = runs.OPTIONAL | {"bug"}
+OPTIONAL = runs.OPTIONAL | {"bug", "enclosed"}
 EVENTS = ("start", "feed", "release", "send", "answer", "advance", "retry")
 CHECKER = """\
 import json
@@ -29,6 +30,20 @@ from hawserdb import Hawser
 from hawserdb.durable import check
 
 pathlib.Path("findings.json").write_text(json.dumps(list(check.check_module("app", check.unfinished(Hawser())))))
+"""
+ENCLOSED = """\
+import functools
+import inspect
+
+def enclosed(body):
+    def blocking(run, name):
+        return run.step("turn", functools.partial(body, run), name, retries=0)
+
+    async def coroutine(run, name):
+        return await blocking(run, name)
+
+    return coroutine if inspect.iscoroutinefunction(body) else blocking
+
 """
 
 
@@ -44,11 +59,24 @@ def generate(rng: random.Random) -> Plan:
     plan["events"] = [event for event in before if event["kind"] in EVENTS]
     if rng.random() < 0.3:
         plan["bug"] = rng.choice(plan["workflows"][0]["body"][:3])["id"]
+    if rng.random() < 0.25:
+        _enclose(plan)
     return plan
+
+
+def _enclose(plan: Plan) -> None:
+    """Keep only steps and questions, because a run does not leave its worker for other waits inside a step."""
+    plan["enclosed"] = True
+    for number, workflow in enumerate(plan["workflows"]):
+        kept = [op for op in workflow["body"] if op["kind"] in ("step", "ask") and not op.keys() & {"failure", "handler"}]
+        workflow["body"] = [*kept, {"kind": "ask", "id": f"last{number}", "hours": 100}]
 
 
 def sources(plan: Plan) -> dict[str, str]:
     files = runs.sources(plan)
     if "bug" in plan:
         files["v1/app.py"] = re.sub(rf'(?=at\("{plan["bug"]}"\))', "1 / 0; ", files["v1/app.py"])
+    if plan.get("enclosed"):
+        for name in ("v0/app.py", "v1/app.py"):
+            files[name] = ENCLOSED + re.sub(r"(?m)^@durable.workflow.*", r"\g<0>\n@enclosed", files[name])
     return files | {"v1/checker.py": CHECKER}

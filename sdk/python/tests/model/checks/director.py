@@ -17,7 +17,7 @@ from model.runs.director import Director
 from model.runs.reference import Run
 from model.stage import Stage
 
-CONTINUES, ADDED, ASKS, FAILS = "continues", "runs an added step", "asks", "fails"
+CONTINUES, ADDED, ASKS, FAILS, UNCHECKED = "continues", "runs an added step", "asks", "fails", "not checked"
 
 
 class Reports:
@@ -50,6 +50,9 @@ def play(plan: Plan, stage: Stage) -> None:
         run for run in director.session.runs() if durable.status(run.id, hawser=stage.hawser).state not in ("done", "cancelled")
     ]
     verdicts = _check(stage, runs)
+    if plan.get("enclosed"):
+        _require_no_prediction(stage, runs, verdicts)
+        return
     for run in runs:
         _make_due(stage, run)
     reports = Reports(stage)
@@ -77,6 +80,15 @@ def _check(stage: Stage, runs: list[Run]) -> dict[str, str]:
     findings = json.loads((stage.folder / "v1/findings.json").read_text())
     stage.note(f"check {findings}")
     return {run: verdict for run, _, verdict, _ in findings}
+
+
+def _require_no_prediction(stage: Stage, runs: list[Run], verdicts: dict[str, str]) -> None:
+    """The check calls no step, so it cannot know whether the records inside an unfinished step fit the new code."""
+    for run in runs:
+        if durable.status(run.id, hawser=stage.hawser).questions:
+            if verdicts[run.id] != UNCHECKED:
+                raise Violation(Invariant.VERDICTS, "guessed", f"{run.name} asks inside a step, and has {verdicts[run.id]!r}")
+            stage.count(f"verdict: {UNCHECKED}")
 
 
 def _make_due(stage: Stage, run: Run) -> None:
