@@ -92,6 +92,7 @@ def test_a_cron_series_runs_through_both_changes_of_summer_time(hawser):
         (lambda run, number: run.step("pay", int, number), "passes other arguments to 'pay'"),
         (lambda run, number: run.step("b", str) if number else run.step("a", int), "reaches 'b' instead of 'a'"),
         (lambda run, number: number or run.step("a", int), "ends before 'a'"),
+        (lambda run, number: run.step("turn", lambda: run.step(f"s{number}", int)), "reaches 's1' instead of 's0'"),
     ],
 )
 def test_forced_replays_reveal_code_that_is_not_deterministic(hawser, body, difference):
@@ -123,11 +124,30 @@ def test_forced_replays_repeat_no_call_and_keep_races_and_errors(hawser):
     assert len(executions) >= 3
 
 
+@pytest.mark.parametrize(("once", "expected"), [(False, "turn a turn b turn"), (True, "turn a b")])
+def test_forced_replays_repeat_an_outer_step_unless_it_runs_once(hawser, once, expected):
+    calls = []
+
+    @durable.workflow
+    def chat(run):
+        def turn():
+            calls.append("turn")
+            return [run.step(key, lambda key: calls.append(key) or key, key) for key in "ab"]
+
+        return run.step("turn", turn, once=once, retries=0)
+
+    hawser.worker(chat, replay_always=True)
+    chat.start("r")
+    assert (hawser.result("r"), " ".join(calls)) == (["a", "b"], expected)
+
+
 def test_mistakes_are_named(hawser):
     with pytest.raises(Invalid, match="imported module"):
         hawser.worker("shop")
     with pytest.raises(Invalid, match="negative"):
         hawser.advance(-DAY)
+    with pytest.raises(Invalid, match="timedelta"):
+        hawser.advance("1d")
     with pytest.raises(AssertionError, match="no worker is executing it"):
         hawser.result(durable.workflow(lambda run: None).start("r"))
 

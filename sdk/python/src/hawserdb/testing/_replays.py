@@ -6,50 +6,64 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from .._engine import commands, events
 from .._engine.journal import has_outcome
+from .._engine.operation import Kind
 from .._engine.scope import Scope, Step
-from ..durable.execution import Execution
+from ..durable.execution import CLEANUP, Execution
 from ..durable.replay import Commands
 from ..durable.stopped import Stopped
 
+Reached = dict[str, list[tuple[str, str]]]
+"""The name and the arguments' digest of each operation of a main branch, by the key of the step around it."""
+
 
 class ForcedReplay:
-    """Stops one execution after its first new outcome. Stopping could change a race, so parallel operations end first."""
+    """Stops one execution after its first new outcome. Stopping could change a race, so parallel steps end first."""
 
-    def __init__(self, execution: Execution, expected: Sequence[tuple[str, str]], report: Callable[[str], object]) -> None:
+    def __init__(self, execution: Execution, expected: Reached, report: Callable[[str], object]) -> None:
         self._execution, self._expected, self._report = execution, expected, report
-        self.reached: list[tuple[str, str]] = []
-        """The name and the arguments' digest of each operation of the workflow's own task or thread."""
+        self.reached: Reached = {"": []}
         self.is_forced = False
-        self._started: set[Step | Scope] = set()
+        self._scopes: dict[str, Scope] = {}
+        self._started: dict[str, Step] = {}
         execution.replay.intercept = self._intercept
         execution.closed.add_done_callback(self._compare_end)
 
     def _intercept(self, step: Step | Scope, event: events.Event, found: Commands) -> Commands:
         execution = self._execution
-        self._started.update(target for target, command in found if isinstance(command, commands.Start))
-        if isinstance(step, Scope) or step.scope.outer or execution.closed.done():
+        self._started |= {one.key: one for one, command in found if isinstance(one, Step) and isinstance(command, commands.Start)}
+        if isinstance(step, Scope) or step.scope.outer.startswith(CLEANUP) or execution.closed.done():
             return found
         if isinstance(event, events.Reached) and not step.op.is_side:
             self._compare(step)
-        elif isinstance(event, events.Left) and step in self._started and has_outcome(step.record) and not execution.running:
+        elif isinstance(event, events.Left) and self._started.pop(step.key, None) is step and self._may_stop_after(step):
             self.is_forced = execution.is_to_replay = True
             with contextlib.suppress(Stopped):
                 execution.stop()
         return found
 
+    def _may_stop_after(self, step: Step) -> bool:
+        """Report whether a step has an outcome, and each running operation is a receive or a repeatable step around it."""
+        return has_outcome(step.record) and all(
+            other and (other.op.kind is Kind.RECEIVE or (step.key.startswith(f"{other.key} / ") and not other.op.once))
+            for other in map(self._started.get, self._execution.running)
+        )
+
     def _compare(self, step: Step) -> None:
-        index, op = len(self.reached), step.op
-        self.reached.append((op.name, op.args))
-        if index < len(self._expected) and self._expected[index] != (op.name, op.args):
-            name = self._expected[index][0]
+        outer, op = step.scope.outer, step.op
+        if self._scopes.setdefault(outer, step.scope) is not step.scope:  # a retry of the outer step
+            self._scopes[outer], self.reached[outer], self._expected[outer] = step.scope, [], []
+        reached, expected = self.reached.setdefault(outer, []), self._expected.get(outer, [])
+        if len(reached) < len(expected) and expected[len(reached)] != (op.name, op.args):
+            name = expected[len(reached)][0]
             self._fail(f"passes other arguments to {name!r}" if name == op.name else f"reaches {op.name!r} instead of {name!r}")
+        reached.append((op.name, op.args))
 
     def _compare_end(self, _: object) -> None:
-        if self._execution.has_ended and (rest := self._expected[len(self.reached) :]):
+        if self._execution.has_ended and (rest := self._expected.get("", [])[len(self.reached[""]) :]):
             self._fail(f"ends before {rest[0][0]!r}")
 
     def _fail(self, difference: str) -> None:

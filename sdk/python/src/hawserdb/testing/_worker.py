@@ -44,7 +44,7 @@ class KitWorker(Worker):
             self.rates.append((self._clock(), millis / starts / 1000))
         if self._replay_always:
             last = self._replays.get(execution.id)
-            expected = last.reached if last and last.is_forced and not execution.journal.needs_cleanup else ()
+            expected = last.reached if last and last.is_forced and not execution.journal.needs_cleanup else {}
             self._replays[execution.id] = ForcedReplay(execution, expected, self.differences.append)
 
     def pauses(self) -> list[float | None]:

@@ -89,28 +89,28 @@ class Kit(Hawser):
             Invalid: The duration is negative or not finite.
         """
         seconds, deadline = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration, now() + timeout
-        if not 0 <= seconds < math.inf:
-            raise Invalid(f"the duration must be finite and not negative, not {duration!r}")
+        if not (isinstance(seconds, int | float) and 0 <= seconds < math.inf):
+            raise Invalid(f"the duration must be seconds or a timedelta, finite and not negative, not {duration!r}")
         due = self._settle(deadline)
         while seconds > 0:  # only the jumps count, because the clock also runs while the workers work
             seconds -= self._jump(min(due - self._clock(), seconds))
             due = self._settle(deadline)
 
-    def result(self, run: RunHandle[R] | AsyncRunHandle[R], *, timeout: float = TIMEOUT) -> R:
-        """Move the clock from timer to timer until a run has ended, and return its result.
+    def result(self, run: RunHandle[R] | AsyncRunHandle[R] | str, *, timeout: float = TIMEOUT) -> R:
+        """Move the clock from timer to timer until a run, given by its handle or id, has ended, and return its result.
 
         Raises:
             RunFailed: The run has failed.
             RunCancelled: The run was cancelled.
             AssertionError: No timer is left, so the run needs an answer, a message or another worker.
         """
-        deadline = now() + timeout
+        run_id, deadline = run if isinstance(run, str) else run.id, now() + timeout
         while True:
             due = self._settle(deadline)
-            if inspection.status(run.id, hawser=self).state in ("done", "failed", "cancelled"):
-                return cast("R", inspection.result(run.id, hawser=self))
+            if inspection.status(run_id, hawser=self).state in ("done", "failed", "cancelled"):
+                return cast("R", inspection.result(run_id, hawser=self))
             if due == math.inf:
-                raise AssertionError(f"run {run.id!r} cannot end without an answer, a message or a worker:{self._statuses()}")
+                raise AssertionError(f"run {run_id!r} cannot end without an answer, a message or a worker:{self._statuses()}")
             self._jump(due - self._clock())
 
     def _jump(self, seconds: float) -> float:
