@@ -27,6 +27,8 @@ export interface State {
   chunks: UIMessageChunk[];
   /** The request whose answer is in progress. */
   open?: Ticket | undefined;
+  /** The ids of the user messages whose answers have failed permanently, without any output. */
+  rejected?: string[];
 }
 
 /** A streamed value: the JSON of one chunk, or a piece of the JSON if the chunk is large. */

@@ -13,7 +13,7 @@ import { append, closeParts, publish, rebuild, save, toolCalls } from "./transcr
 export interface ChatContext {
   /** The id of the chat. */
   id: string;
-  /** The history, including the saved steps of this answer. */
+  /** The history, including the saved steps of this answer. It omits each message whose answer failed without output. */
   messages: UIMessage[];
   /** Aborts when the user stops the answer, or the worker loses the chat. Pass it to `streamText`. */
   abortSignal: AbortSignal;
@@ -100,7 +100,8 @@ export class Attempt {
     let last: UIMessageChunk;
     try {
       abortSignal.throwIfAborted();
-      const { stream } = await respond({ id, messages: plain(turn.state.messages), abortSignal, once: this.#once });
+      const messages = plain(turn.state.messages.filter((message) => !turn.state.rejected?.includes(message.id)));
+      const { stream } = await respond({ id, messages, abortSignal, once: this.#once });
       last = await this.#read(stream, abortSignal);
     } catch (error) {
       last = await this.#interrupt(error, log);
@@ -179,6 +180,9 @@ export class Attempt {
     if (isTransient(error)) throw error;
     log(`agent ${turn.agent.name}: the answer failed, and will not be retried: ${scrub(String(error))}`);
     await closeParts(turn, "The answer failed.");
+    // The message itself may be the cause, as an unsupported file is. It would then fail every later answer.
+    const last = turn.state.messages.at(-1);
+    if (last?.role === "user") turn.state.rejected = [...(turn.state.rejected ?? []), last.id];
     return { type: "error", errorText: "the answer failed; the worker's log has the cause" };
   }
 }

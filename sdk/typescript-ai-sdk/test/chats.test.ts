@@ -124,6 +124,15 @@ test("a permanent error reaches the page, saves no empty answer, and keeps a pay
   assert.equal(calls(await open(chat.id))[0]?.output, "paid");
 });
 
+test("a message that the provider rejects does not fail later answers", async () => {
+  const chat = await open();
+  const file = { type: "file", mediaType: "application/zip", url: "data:application/zip;base64,AA==" } as const;
+  await chat.sendMessage({ text: "one", files: [file] });
+  assert.match(String(logged.at(-1)), /application\/zip/);
+  await chat.sendMessage({ text: "two" });
+  assert.deepEqual(texts(await chats.messages(chat.id)), ["one", "two", "You said: two - Anything else?"]);
+});
+
 test("a stop ends the retries of an outage", async () => {
   const [chat, held] = [await open(), services.hold("request")];
   const sent = chat.sendMessage({ text: "one" });
@@ -256,5 +265,6 @@ test("the example starts with one command, and replaces a killed worker", async 
   const body = JSON.stringify({ id: "a", messages: [user("refund 1")] });
   const response = await fetch(`${/http\S+/.exec(output)}/api/chat`, { method: "POST", body });
   assert.match(await response.text(), /tool-approval-request/);
+  assert.equal((await fetch(response.url, { method: "POST", body: "{" })).status, 400);
   assert.deepEqual(services.points, []); // the example's own worker has answered
 });

@@ -28,7 +28,7 @@ export async function web(chats: HawserChats): Promise<Server> {
     const id = decodeURIComponent(path.split("/")[3] ?? "");
     switch (`${request.method} ${path.replace(/^\/api\/chat\/[^/]+/, "/api/chat/ID")}`) {
       case "POST /api/chat": {
-        const body = (await json(request)) as { id: string };
+        const body = Object(await json(request).catch(() => undefined)); // `send` refuses an invalid body
         return chats.send(body.id, body);
       }
       case "GET /api/chat/ID":
