@@ -65,8 +65,8 @@ demo: build ## build, kill a leader and an agent's owner, and verify every versi
 
 .PHONY: chat-ai-sdk
 chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
-	cd sdk/typescript && npm ci --no-audit --no-fund && npm run prepack
-	cd sdk/typescript-ai-sdk && npm ci --no-audit --no-fund && npm run prepack
+	cd sdk/typescript && npm ci --include=dev --no-audit --no-fund && npm run prepack
+	cd sdk/typescript-ai-sdk && npm ci --include=dev --no-audit --no-fund && npm run prepack
 	cd sdk/typescript-ai-sdk && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/examples/chat/main.js
 
 test: ## run the quick tests of every package

@@ -89,7 +89,8 @@ def main() -> None:
     parser.add_argument("--no-worker", action="store_true", help="leave the chat to workers that you start")
     options = parser.parse_args()
     if not READER.is_file() and "BROWSER_JS" not in os.environ and TYPESCRIPT.is_dir():
-        subprocess.run("npm ci && npx tsc", shell=True, cwd=TYPESCRIPT, check=False)
+        build = "npm ci --include=dev --prefer-offline --no-audit --no-fund && npm run prepack"
+        subprocess.run(build, shell=True, cwd=TYPESCRIPT, stdout=sys.stderr, check=False)
     if not READER.is_file():
         sys.exit(f"{READER} is missing; install Node.js, or set BROWSER_JS to the path of that file")
     chat.start(CHAT, hawser=hawser)  # changes nothing if the chat exists

@@ -10,13 +10,15 @@ import http.server
 import importlib.util
 import json
 import pathlib
+import shutil
 import sys
 import threading
+import urllib.request
 
 import agents
 import openai
 import pytest
-from outside import command, working
+from outside import command, python, working
 from pages import blocks
 from pydantic_ai import Agent, Conversation
 from runs import advance
@@ -169,6 +171,21 @@ def test_an_interrupted_answer_keeps_its_payment(db, model, tmp_path, monkeypatc
     history = model.requests[-1]
     assert roles(history[:3]) == "user assistant tool"
     assert (history[2]["content"], history[-1]["content"], (tmp_path / "payments").read_text()) == ("paid", "refund 18", "17\n")
+
+
+def test_the_first_start_of_the_example_compiles_its_reader(db, tmp_path, monkeypatch):
+    for folder in ("python/examples/chat", "typescript"):
+        ignore = shutil.ignore_patterns("node_modules", "dist", "*.hawser")
+        shutil.copytree(EXAMPLE.parents[2] / folder, tmp_path / folder, ignore=ignore)
+    monkeypatch.delenv("BROWSER_JS", raising=False)
+    monkeypatch.setenv("NODE_ENV", "production")  # by default, npm then omits the compiler
+    with python("app.py", "0", "--no-worker", folder=tmp_path / "python/examples/chat") as app:
+        try:
+            url = next(line for line in app.stdout if line.startswith("Open ")).split()[-1]
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{url}/browser.js", timeout=120) as response:
+                assert b"export function watchStream" in response.read()
+        finally:
+            app.terminate()
 
 
 def test_a_turn_of_another_run_does_not_split_a_tool_call(db, model):
