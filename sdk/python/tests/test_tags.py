@@ -4,6 +4,7 @@
 """Tags of agents and durable runs."""
 
 import asyncio
+import datetime
 import enum
 
 import pytest
@@ -54,6 +55,8 @@ def test_the_async_client_saves_and_finds_tags(db):
         (["\udc80"], Invalid, "not valid Unicode"),
         (["ä" * 59], Invalid, "118 bytes"),
         ([*"abcdefghijklmnopq"], Invalid, "17 tags"),
+        (["x" * 100_000], Invalid, "100000 bytes"),
+        ([*map(str, range(30_000))], Invalid, "the limit is 16 tags"),
     ],
 )
 def test_invalid_tags_are_refused(db, tags, error, text):
@@ -93,3 +96,8 @@ def test_children_inherit_the_tags_of_a_run(db, in_worker):
 def test_a_child_with_too_many_tags_fails_its_parent(db):
     with pytest.raises(Invalid, match="17 tags"):
         nested.with_tags(*"abcdefghijklmnop").run("a", 1)
+
+
+def test_a_series_refuses_tags():
+    with pytest.raises(Invalid, match="cannot have tags"):
+        nested.with_tags("x").every("nightly", datetime.timedelta(days=1))

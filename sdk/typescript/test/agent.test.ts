@@ -223,6 +223,8 @@ test("saves replace, keep and remove tags, and lists find them", async () => {
   await assert.rejects(names(), /would select every agent/);
   await assert.rejects(names("\ud800"), /not valid Unicode/);
   await assert.rejects(a.save(4, { tags: "x" as never }), /must be an array/);
+  await assert.rejects(a.save(4, { tags: ["x".repeat(100_000)] }), /100000 bytes/);
+  await assert.rejects(names("x".repeat(100_000)), /100000 bytes/);
   await assert.rejects(a.save(4, { order: 1 }), /an order but no tags/);
   await assert.rejects(hawser.saveAll([[a, 4]], [[a, { tags: ["x"], order: Number.NaN }]]), /safe integer/);
 });

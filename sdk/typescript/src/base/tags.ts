@@ -5,6 +5,9 @@
 
 import { invalid } from "./errors.js";
 
+/** More than any valid tags. A node rejects a much larger header without naming the cause. */
+const maxBytes = 8 << 10;
+
 /** The options with which a save replaces the tags of its agent. */
 export interface TagOptions {
   /** Replaces the tags by which `Hawser.agents` finds the agent, and its order. Default: keep both. */
@@ -21,8 +24,12 @@ export function checkedTags({ tags, order }: TagOptions): TagOptions {
     if (!tag || /\p{Surrogate}/u.test(tag)) throw invalid(`tag ${JSON.stringify(tag)} is empty or is not valid Unicode`);
   }
   if (order !== undefined && !Number.isSafeInteger(order))
-    throw new TypeError(`order must be a safe integer such as Date.now() * 1000, not ${order}`);
-  return { tags: tags && [...tags], order };
+    throw new TypeError(`order must be a safe integer such as Date.now() * 1000, not the ${typeof order} ${order}`);
+  const distinct = tags && [...new Set(tags)];
+  const size = distinct ? new TextEncoder().encode(distinct.join("")).length : 0;
+  if (size > maxBytes)
+    throw invalid(`the tags have ${size} bytes; the limit is 16 tags per agent and 4 per query, of 117 bytes each`);
+  return { tags: distinct, order };
 }
 
 /** Returns checked tags as the headers of a save. */
@@ -37,5 +44,5 @@ export function tagHeaders({ tags, order }: TagOptions): Record<string, string> 
 export function tagQuery(tags: readonly string[] | undefined): string[] {
   if (checkedTags({ tags }).tags?.length === 0)
     throw invalid("tags is empty, which would select every agent; pass a tag, or omit the option");
-  return [...(tags ?? [])];
+  return [...new Set(tags)];
 }
