@@ -55,7 +55,7 @@ func (c *Client) findAgents(ctx context.Context, req *hawserv1.FindAgentsRequest
 	req.Tags, req.Read = tags, o.proto()
 	resp, err := hawserv1.NewStateClient(c.read("find agents", req.GetPrefix(), o)).FindAgents(ctx, req)
 	if errors.Is(err, hawser.ErrUnimplemented) {
-		return nil, hawser.Errorf(hawser.CodeUnimplemented, "find agents", req.GetPrefix(), "tags need feature level 5; upgrade all nodes")
+		return nil, hawser.Errorf(hawser.CodeUnimplemented, "find agents", req.GetPrefix(), "tags need feature level 5; upgrade all nodes").WithReason(hawser.ReasonFeatureLevel)
 	}
 	return resp, err
 }

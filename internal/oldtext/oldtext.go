@@ -26,6 +26,7 @@ var reasons = []struct {
 	{hawser.CodeUnavailable, "waits for its archive", hawser.ReasonAwaitsArchive},
 	{hawser.CodeUnavailable, "this needs feature level", hawser.ReasonFeatureLevel},
 	{hawser.CodeUnimplemented, "needs feature level", hawser.ReasonFeatureLevel},
+	{hawser.CodeInvalid, "tags need feature level", hawser.ReasonFeatureLevel}, // quoted from the label of wire.GuardLabels
 	{hawser.CodeUnavailable, "has as many clients as it may", hawser.ReasonConnectionLimit},
 	{hawser.CodeOverloaded, "inbox is full", hawser.ReasonInboxFull},
 	{hawser.CodeInvalid, "would leave a gap after message", hawser.ReasonSequenceGap},

@@ -4,11 +4,12 @@
 package wire_test
 
 import (
-	"strings"
+	"errors"
 	"testing"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/oldtext"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -20,7 +21,8 @@ func TestGuardLabels(t *testing.T) {
 		t.Errorf("the labels are %q: %v", wire.SaveLabels(r), err)
 	}
 	r.Tags = nil
-	if err := wire.CheckSave(hawser.AgentID{}, r); err == nil || !strings.Contains(err.Error(), "tags need feature level 5") {
+	err, ok := errors.AsType[*hawser.Error](wire.CheckSave(hawser.AgentID{}, r))
+	if !ok || oldtext.Reason(err.Code, err.Msg) != hawser.ReasonFeatureLevel {
 		t.Errorf("without the field: %v", err)
 	}
 }
