@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -163,7 +162,7 @@ func (x *exporter) policies(s table.Selection) error {
 		return err
 	}
 	for _, p := range all {
-		if s.Below != "" && !strings.HasPrefix(p.Prefix, s.Below) && (s.Root == "" || p.Prefix != s.Root) {
+		if !s.Contains(p.Prefix) {
 			continue
 		}
 		if err := x.emit(&snapshot.Policy{Policy: p}); err != nil {

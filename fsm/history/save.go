@@ -223,7 +223,7 @@ func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result,
 	if err := c.deriveFromSenders(s, rec); err != nil {
 		return table.Result{}, err
 	}
-	res, err := c.AddVersion(a, rec, s.Force)
+	res, err := c.addVersion(a, rec, s.Force, s.Tags == nil)
 	if err == nil {
 		err = c.createEmpty(missing, s.Instance)
 	}
@@ -380,6 +380,12 @@ const labelArchive = "hawser.archive"
 // the chain. rec must already hold a reference to its content. If forced is true, AddVersion ends
 // any existing claim.
 func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced bool) (table.Result, error) {
+	return c.addVersion(a, rec, forced, false)
+}
+
+// addVersion implements [Histories.AddVersion]. If keepsTags is true, rec has the agent's current
+// tags, so the index needs no update.
+func (c Histories) addVersion(a *table.Agent, rec *table.VersionRecord, forced, keepsTags bool) (table.Result, error) {
 	if forced {
 		if err := c.Revoke(a, rec.Kind.String()+` by force, by "`+rec.Instance+`"`); err != nil {
 			return table.Result{}, err
@@ -390,8 +396,10 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 		a.Created, a.Oldest = c.State.Time, rec.Number
 		c.State.Agents++
 	}
-	if err := tag.Set(c.Tx, a, rec.Tags); err != nil {
-		return table.Result{}, err
+	if !keepsTags {
+		if err := tag.Set(c.Tx, a, rec.Tags); err != nil {
+			return table.Result{}, err
+		}
 	}
 	c.Revise()
 	rec.Parent, rec.Epoch = a.Live, a.WriteEpoch

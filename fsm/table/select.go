@@ -33,6 +33,11 @@ func Select(namespace, prefix string) (Selection, error) {
 	return s, err
 }
 
+// Contains reports whether s contains a name of its namespace.
+func (s Selection) Contains(name string) bool {
+	return s.Root != "" && name == s.Root || strings.HasPrefix(name, s.Below)
+}
+
 // Each calls scan, in order, with each key range [lower, upper) that holds the selected names
 // greater than after. key converts a name to its key.
 func (s Selection) Each(after string, key func(name string) []byte, scan func(lower, upper []byte) error) error {

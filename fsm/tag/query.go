@@ -6,7 +6,6 @@ package tag
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -33,8 +32,9 @@ func (q *Query) Find(src table.Source, yield func(name string) (more bool, err e
 	if len(q.Tags) == 0 {
 		return "", table.Invalid("find agents", "the query has no tag")
 	}
-	if len(q.Prefixes) == 0 {
-		return "", nil
+	selections, err := q.selections()
+	if len(selections) == 0 {
+		return "", err
 	}
 	lists := q.lists()
 	it, err := src.Iter(slices.Concat(lists[0], []byte(q.From)), table.KeyAfter(lists[0]))
@@ -53,7 +53,7 @@ func (q *Query) Find(src table.Source, yield func(name string) (more bool, err e
 			name, isMatch = string(it.Value()), false
 			checked++
 		}
-		if last = append(last[:0], position...); isMatch || !q.covers(name) {
+		if last = append(last[:0], position...); isMatch || !isInAny(selections, name) {
 			continue
 		}
 		if isMatch, err = isInAll(src, lists[1:], position); isMatch {
@@ -79,12 +79,18 @@ func (q *Query) lists() [][]byte {
 	return lists
 }
 
-// covers reports whether name is under one of q.Prefixes.
-func (q *Query) covers(name string) bool {
-	return slices.ContainsFunc(q.Prefixes, func(prefix string) bool {
-		rest, ok := strings.CutPrefix(name, prefix)
-		return ok && (prefix == "" || rest == "" || rest[0] == '/' || strings.HasSuffix(prefix, "/"))
-	})
+func (q *Query) selections() (all []table.Selection, err error) {
+	all = make([]table.Selection, len(q.Prefixes))
+	for i, prefix := range q.Prefixes {
+		if all[i], err = table.Select(q.Namespace, prefix); err != nil {
+			return nil, table.Invalid("find agents", "invalid namespace or prefix")
+		}
+	}
+	return all, nil
+}
+
+func isInAny(selections []table.Selection, name string) bool {
+	return slices.ContainsFunc(selections, func(s table.Selection) bool { return s.Contains(name) })
 }
 
 func isInAll(src table.Source, lists [][]byte, position []byte) (bool, error) {

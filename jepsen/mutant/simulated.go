@@ -127,7 +127,7 @@ func Simulated() []Mutant {
 		{
 			Name: "tags-dropped-by-save", Defect: "a save without tags removes the agent's tags",
 			By:   []string{"tags"},
-			File: "fsm/history/tags.go", Change: []string{"return tag.Of(c.Tx, a.ID, &a.AgentRecord)", "return table.Tags{}, nil"},
+			File: "fsm/history/tags.go", Change: []string{"return tag.Of(c.Tx, a.ID, &a.AgentRecord)", "s.Tags = &table.Tags{}; return *s.Tags, nil"},
 			Workloads: []string{"tags"}, Faults: []string{"slow-links"},
 		},
 		{
