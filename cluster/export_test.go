@@ -57,6 +57,9 @@ func Submit(ctx context.Context, n *Node, c fsm.Command) (fsm.Result, error) {
 // Proposed returns the statistics of n's proposer.
 func Proposed(n *Node) propose.Stats { return n.proposer.Stats() }
 
+// Machine returns n's state machine.
+func Machine(n *Node) *fsm.Machine { return n.machine }
+
 // FeatureLevel returns the feature level of n's state machine.
 func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }
 

@@ -4,9 +4,12 @@
 package cluster_test
 
 import (
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,10 +18,12 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/increment"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 // Claim: streamed saves and SaveAll set tags, also beside 32 labels, and a query finds a tag
@@ -75,36 +80,77 @@ func TestTags_NeedLevel5(t *testing.T) {
 			errs[2] = err
 		}
 		for i, err := range errs {
-			if err == nil || !strings.Contains(err.Error(), "needs feature level 5") {
+			if hawser.ReasonOf(err) != hawser.ReasonFeatureLevel || !strings.Contains(err.Error(), "needs feature level 5") {
 				t.Errorf("call %d: %v", i, err)
 			}
 		}
 	})
 }
 
-// BenchmarkTaggedSave saves 1 KiB to one node, in turn without tags, with three tags that the agent
-// keeps, and with the same three tags in every request. It reports the ratios of the medians.
-func BenchmarkTaggedSave(b *testing.B) {
-	c, state := hawsertest.StartCluster(b, 1).Client(), make([]byte, 1<<10)
-	_, _ = rand.Read(state) // never fails
-	tags := client.Tags("user=anna", "customer=acme", "status=idle")
-	agents, options := []*client.Agent{c.Agent("none"), c.Agent("kept"), c.Agent("sent")}, [][]client.SaveOption{nil, nil, {tags}}
-	if _, err := agents[1].Save(b.Context(), state, tags); err != nil {
-		b.Fatal(err)
-	}
-	var took [3][]time.Duration
-	for b.Loop() {
-		_, _ = rand.Read(state[:16])
-		for i, a := range agents {
-			began := time.Now()
-			if _, err := a.Save(b.Context(), state, options[i]...); err != nil {
-				b.Fatal(err)
+// Claim: after a purge of the live and the deleted agents with a tag, no record of any archive or
+// increment contains the tag. Other tags stay.
+func TestTags_ErasedFromBackups(t *testing.T) {
+	testutil.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		dir, ctx := t.TempDir(), t.Context()
+		c := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			cfg.Backup = cluster.Backup{To: backupstore.Directory(dir), Every: 5 * time.Second, IncrementalEvery: time.Second}
+		})
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
 			}
-			took[i] = append(took[i], time.Since(began))
+		}
+		check := func(tag string, want bool) error {
+			archives, increments, err := backupRecords(t, dir)
+			if a, i := bytes.Contains(archives, []byte(tag)), bytes.Contains(increments, []byte(tag)); err == nil && (a != want || i != want) {
+				return fmt.Errorf("%s is in an archive: %t, in an increment: %t", tag, a, i)
+			}
+			return err
+		}
+		c.Eventually("the backups contain the tags", func() error {
+			for name, tag := range map[string]string{"live": "user=anna", "deleted": "user=anna", "other": "user=bob"} {
+				_, err := c.Client().Agent(name).Save(ctx, nil, client.Tags(tag), client.Overwrite())
+				must(err)
+			}
+			return errors.Join(check("user=anna", true), check("user=bob", true))
+		})
+		must(c.Client().Agent("deleted").Delete(ctx))
+		for a, err := range c.Client().Agents(ctx, "", client.HasTags("user=anna")) {
+			must(errors.Join(err, c.Client().Agent(a.ID.Name).Delete(ctx, client.Purge())))
+		}
+		for a, err := range c.Client().DeletedAgents(ctx, "", client.HasTags("user=anna")) {
+			must(errors.Join(err, c.Client().Agent(a.ID.Name).Delete(ctx, client.Purge())))
+		}
+		c.Eventually("only the other tag remains", func() error { return errors.Join(check("user=anna", false), check("user=bob", true)) })
+	})
+}
+
+// backupRecords returns the decompressed records of all archives and of all increments in dir. It fails
+// if a node replaces a file meanwhile.
+func backupRecords(t *testing.T, dir string) (archives, increments []byte, err error) {
+	t.Helper()
+	files, err := backupstore.ListAll(t.Context(), backupstore.Directory(dir), "", time.Time{})
+	for _, f := range files.Archives {
+		data, readErr := os.ReadFile(filepath.Join(dir, f.Name))
+		a, openErr := snapshot.Open(bytes.NewReader(data), int64(len(data)))
+		if openErr != nil {
+			return nil, nil, errors.Join(readErr, openErr)
+		}
+		for item, itemErr := range a.Encoded() {
+			archives, err = append(archives, item...), errors.Join(err, itemErr)
 		}
 	}
-	median := func(i int) float64 { return float64(slices.Sorted(slices.Values(took[i]))[b.N/2]) }
-	b.ReportMetric(median(0), "ns/none")
-	b.ReportMetric(median(1)/median(0), "kept/none")
-	b.ReportMetric(median(2)/median(0), "sent/none")
+	for _, f := range files.Increments {
+		data, readErr := os.ReadFile(filepath.Join(dir, f.Name))
+		r, openErr := increment.NewReader(bytes.NewReader(data))
+		if openErr != nil {
+			return nil, nil, errors.Join(readErr, openErr)
+		}
+		for record, recordErr := range r.Records() {
+			increments, err = append(increments, record.Value...), errors.Join(err, recordErr)
+		}
+	}
+	return archives, increments, err
 }
