@@ -274,6 +274,7 @@ type DeletedAgent struct {
 	StoredSize int64
 	// DeletedAt is the time of the most recent delete.
 	DeletedAt time.Time
-	// Recreated is set if a new agent with the same name exists.
+	// Recreated is set if a new agent with the same name exists. In a list by tag, it is also set if
+	// the newest deleted agent with the name lacks one of the tags.
 	Recreated bool
 }

@@ -73,6 +73,10 @@ func (m *model) checkTags(v *fsm.View) {
 		for id, a := range m.agents {
 			if slices.ContainsFunc(a.trash, func(was modelTrash) bool { return hasAll(a.numbers[was.live-1].tags, tags) }) {
 				want = append(want, id.Name)
+				isReused := a.live != 0 || !hasAll(a.numbers[a.trash[len(a.trash)-1].live-1].tags, tags)
+				if d, err := v.DeletedWithTags(id, tags); err != nil || d.Recreated != isReused {
+					m.t.Fatalf("deleted agent with %q: %+v, expected Recreated to be %t: %v", tags, d, isReused, err)
+				}
 			}
 		}
 		got, _ := findAll(m.t, v, "", true, tags...)

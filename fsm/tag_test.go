@@ -84,7 +84,8 @@ func TestTags_AreNotLabels(t *testing.T) {
 	}
 }
 
-// Claim: an import at level 4 stores the same record as a member of 0.3.0, and no index.
+// Claim: if a leader of 0.3.0 imports tags, this replica stores the same record as that leader, and no
+// index.
 func TestTags_ImportBelowLevel5(t *testing.T) {
 	q := newQueueTester(t, table.Level5)
 	q.do(q.tagging("a", "x"))

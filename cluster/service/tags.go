@@ -40,7 +40,7 @@ func (s *Service) FindAgents(ctx context.Context, r *hawserv1.FindAgentsRequest)
 		search := tag.Query{Namespace: namespace, Prefixes: q.node.Access.Parts(ctx, namespace, prefix), Tags: tags, Deleted: r.GetDeleted(), From: from}
 		resp, left, bytes := &hawserv1.FindAgentsResponse{Header: q.header}, pageLimit(r.GetLimit()), 0
 		cursor, err := search.Find(q.Snap, func(name string) (bool, error) {
-			size, err := q.addFound(resp, hawser.AgentID{Namespace: namespace, Name: name}, search.Deleted)
+			size, err := q.addFound(resp, &search, name)
 			left, bytes = left-1, bytes+size
 			return left > 0 && bytes < maxPageBytes, err
 		})
@@ -52,20 +52,18 @@ func (s *Service) FindAgents(ctx context.Context, r *hawserv1.FindAgentsRequest)
 }
 
 // addFound adds the description of a live or deleted agent to resp, and returns its size.
-func (q reader) addFound(resp *hawserv1.FindAgentsResponse, id hawser.AgentID, isDeleted bool) (size int, err error) {
-	if !isDeleted {
+func (q reader) addFound(resp *hawserv1.FindAgentsResponse, search *tag.Query, name string) (size int, err error) {
+	id := hawser.AgentID{Namespace: search.Namespace, Name: name}
+	if !search.Deleted {
 		a, err := q.Agent(id)
 		m := wire.AgentInfoToProto(a)
 		resp.Agents = append(resp.Agents, m)
 		return proto.Size(m), err
 	}
-	found, err := q.DeletedAgents(id.Namespace, id.Name, "", 1)
-	if err != nil || len(found) == 0 || found[0].ID != id {
-		return 0, table.DamagedOr(err, "trash record", id, 0)
-	}
-	m := deletedToProto(found[0])
+	d, err := q.DeletedWithTags(id, search.Tags)
+	m := deletedToProto(d)
 	resp.Deleted = append(resp.Deleted, m)
-	return proto.Size(m), nil
+	return proto.Size(m), err
 }
 
 // setSaveTags validates m, which may be nil, and copies it to command.

@@ -58,6 +58,34 @@ func TestAgents_EraseByTag(t *testing.T) {
 	o.wantAgents("bob moved")
 }
 
+// Claim: an erasure neither purges nor undeletes another person's deleted agent that has taken the
+// name, before or during the prompt. Each repetition fails too, and names the limits of the search.
+func TestAgents_EraseSkipsNamesReusedInTheTrash(t *testing.T) {
+	testutil.Medium(t)
+	t.Parallel()
+	o, names := operator{t, startAtMaxLevel(t)}, []string{"plain", "thread", "late"}
+	const graph = " --content-type " + thread.ContentType
+	saveAndDelete := func(name, tag string) {
+		o.types(cmdutil.ExitOK, "state", "state save "+name+" --tag "+tag+graph)
+		o.types(cmdutil.ExitOK, "", "agent delete "+name)
+	}
+	o.types(cmdutil.ExitOK, "state", "state save thread/sub"+graph)
+	for _, name := range names {
+		saveAndDelete(name, "anna")
+	}
+	saveAndDelete("plain", "bob")
+	saveAndDelete("thread", "bob")
+	for range 2 {
+		got := o.run(slowYes(func() { saveAndDelete("late", "bob") }), strings.Fields("agent delete --purge --force --tag anna")...)
+		if got.code != cmdutil.ExitConflict || !strings.Contains(got.stderr, "skipped 3 agents") || !strings.Contains(got.stderr, "only in backups") {
+			t.Errorf("erased: %+v", got)
+		}
+	}
+	for _, name := range names {
+		o.types(cmdutil.ExitOK, "", "agent undelete "+name)
+	}
+}
+
 // Claim: an agent that is restored from an archive has its tags and its order.
 func TestAgents_RestoreKeepsTags(t *testing.T) {
 	testutil.Medium(t)

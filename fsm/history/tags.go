@@ -4,6 +4,8 @@
 package history
 
 import (
+	"slices"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/tag"
@@ -44,8 +46,10 @@ func (c Histories) unindex(a *table.Agent, g *trashRecord) (table.Tags, error) {
 	return tags, err
 }
 
-// importTags indexes agent a if rec is its newest version. Below [table.Level5], it turns the tags
-// back into the archive's label, which the members of earlier releases store.
+// importTags indexes agent a if rec is its newest version.
+//
+// Below [table.Level5], only a leader of an earlier release proposes a version with tags; later leaders
+// refuse the import. That leader stores the archive's label, so this replica must do the same.
 func (c Histories) importTags(a *table.Agent, rec *table.VersionRecord) error {
 	if c.State.Level < table.Level5 {
 		rec.Labels, rec.Tags = codec.PackTags(rec.Labels, rec.Tags), table.Tags{}
@@ -54,4 +58,22 @@ func (c Histories) importTags(a *table.Agent, rec *table.VersionRecord) error {
 		return nil
 	}
 	return tag.Set(c.Tx, a, rec.Tags)
+}
+
+// DeletedWithTags describes a deleted agent that a query for tags has found. Recreated is set if a
+// newer agent has the name, and is either live, or deleted and without the tags.
+func (v *View) DeletedWithTags(id hawser.AgentID, tags []string) (hawser.DeletedAgent, error) {
+	var g trashRecord
+	value, _, err := v.Snap.Get(trashKey(id))
+	if err != nil || table.Decode(value, &g) != nil {
+		return hawser.DeletedAgent{}, table.DamagedOr(err, "trash record", id, 0)
+	}
+	newest, err := v.chain(id, g.agents[len(g.agents)-1].Live)
+	if err != nil {
+		return hawser.DeletedAgent{}, err
+	}
+	now, err := v.agentOrFloor(id)
+	deleted := g.summary(id)
+	deleted.Recreated = now.Live != 0 || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(newest.Tags.List, t) })
+	return deleted, err
 }

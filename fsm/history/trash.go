@@ -358,11 +358,15 @@ func parseDeleted(key, value []byte) (hawser.DeletedAgent, error) {
 	if !ok || table.Decode(value, &g) != nil {
 		return hawser.DeletedAgent{}, table.DamagedKey("grave", id, 0)
 	}
+	return g.summary(id), nil
+}
+
+func (g *trashRecord) summary(id hawser.AgentID) hawser.DeletedAgent {
 	deleted := hawser.DeletedAgent{ID: id}
 	for i := range g.agents {
 		deleted.Versions += g.agents[i].Versions
 		deleted.StoredSize += int64(g.agents[i].Stored)
 		deleted.DeletedAt = table.Unix(g.agents[i].Deleted)
 	}
-	return deleted, nil
+	return deleted
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
@@ -78,12 +79,14 @@ type batchItem struct {
 	// LeftOut is the reason why the agent is skipped.
 	LeftOut string `json:"left_out,omitempty"`
 	head    uint64
+	// deletedAt is DeletedAt at full precision.
+	deletedAt time.Time
 	// isDenied is true if the caller lacks the role to change the agent.
 	isDenied bool
 }
 
 func deletedItem(d hawser.DeletedAgent) batchItem {
-	return batchItem{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: cmdutil.FormatTime(d.DeletedAt)}
+	return batchItem{Agent: d.ID.Name, Versions: d.Versions, StoredSize: d.StoredSize, DeletedAt: cmdutil.FormatTime(d.DeletedAt), deletedAt: d.DeletedAt}
 }
 
 // skipError is the reason why one agent of a batch is skipped.

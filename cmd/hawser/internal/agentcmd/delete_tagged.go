@@ -18,7 +18,14 @@ import (
 	"github.com/hawserdb/hawser/internal/thread"
 )
 
-const errUntagged skipError = "an agent without the tag uses the name; to include that agent, delete it by name"
+const (
+	errUntagged            skipError = "an agent without the tag has taken the name; to include that agent, delete it by name"
+	errDeletedAfterListing skipError = "deleted after being listed; repeat the command"
+)
+
+// unreachedNotice accompanies every purge by tag, because an empty result does not prove an erasure.
+const unreachedNotice = "--tag does not find agents that you may not read, or that exist only in backups, " +
+	"such as agents that expired or were deleted over 7 days ago; purge those by name"
 
 // tagDeletion deletes the agents that --tag selects.
 type tagDeletion struct {
@@ -31,6 +38,9 @@ func (d tagDeletion) execute(env *cmdutil.Env, c *cli.Context, call cmdutil.Call
 	tags, err := wire.QueryTags(c.StringSlice(cmdutil.FlagTag))
 	if err != nil {
 		return 0, err
+	}
+	if c.Bool(flagPurge) {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", unreachedNotice)
 	}
 	b.warning = "LangGraph threads include their subgraphs. " + b.warning
 	b.change = func(ctx context.Context, item batchItem) error {
@@ -63,6 +73,8 @@ func (d tagDeletion) delete(ctx context.Context, c *cli.Context, item batchItem,
 	var cond thread.Condition
 	if head != 0 {
 		cond.Expect = &head
+	} else if err := d.checkTrashUnchanged(ctx, item); err != nil {
+		return err
 	}
 	return thread.Delete(ctx, d.conn, item.Agent, cond, c.Bool(flagPurge), func() error {
 		if head == 0 { // thread.Delete undeletes a thread to find its subgraphs
@@ -72,6 +84,20 @@ func (d tagDeletion) delete(ctx context.Context, c *cli.Context, item batchItem,
 		}
 		return agent.Delete(ctx, append(slices.Clip(d.options), client.ExpectVersion(head))...)
 	})
+}
+
+// checkTrashUnchanged fails if an agent with the item's name was deleted after the item was listed,
+// because that agent may lack the tags.
+func (d tagDeletion) checkTrashUnchanged(ctx context.Context, item batchItem) error {
+	for now, err := range d.conn.DeletedAgents(ctx, item.Agent, client.Limit(1)) {
+		if err != nil {
+			return err
+		}
+		if now.ID.Name == item.Agent && !now.DeletedAt.Equal(item.deletedAt) {
+			return errDeletedAfterListing
+		}
+	}
+	return nil
 }
 
 // taggedHead returns the agent's owner and newest version, which is 0 for a deleted agent. It fails if
