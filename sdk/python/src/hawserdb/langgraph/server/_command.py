@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import gc
 import logging
 import signal
 import socket
@@ -44,5 +45,6 @@ def listen(host: str, port: int, **options: Any) -> int:
     server.backend = app.state.backend
     for number in (signal.SIGTERM, signal.SIGINT):  # uvicorn raises the signal again after its shutdown
         signal.signal(number, server.handle_exit)
+    gc.freeze()  # otherwise each full collection scans all imported modules, and stalls every stream
     server.run()
     return 0 if server.started and server.should_exit else 1

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from ...aio import AsyncServeTurn
 from ...errors import HawserError, NotFound, VersionGone
-from ._records import Records, log
+from ._records import LargeEvents, Records, log
 from ._tasks import background, is_set_within
 from ._wire import Json, encode
 
@@ -28,8 +28,8 @@ START, END = "start", "end"  # the modes of an attempt's first event, and of a r
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
-# Seconds for which events wait for their batch. The cluster paces all appends except the first, so that one waits for a token.
-FIRST_DELAY, DELAY = 0.1, 0.02
+FIRST_DELAY = 0.25  # seconds that the first batch waits for a token, because the cluster paces all appends except the first
+PERIOD = 0.1  # min seconds between two batches that are not full; a batch costs as much CPU time as several tokens
 
 
 class Part(NamedTuple):
@@ -69,6 +69,7 @@ class EventWriter:
         self._records, self._turn, self._thread_id = records, turn, run["thread_id"]
         self._header = {"run": run["run_id"], "protocol": run["protocol"], "attempt": attempt}
         self._previous: dict[str, str] = {}
+        self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
         self._batch: list[object] = []
         self._number = self._size = 0
         self._has_failed = False
@@ -93,6 +94,7 @@ class EventWriter:
         content: object = [head, middle, tail]
         if len(middle) > MAX_INLINE or len(json.dumps(middle)) > MAX_INLINE:
             content = await self._save_large(part.mode, data)
+            self._large[part.mode] = self._number, text
         item = [self._number, part.mode, list(part.namespace), part.node, content]
         if self._size + (size := len(json.dumps(item))) > MAX_CHUNK:
             await self._send()
@@ -112,10 +114,11 @@ class EventWriter:
             return 0
 
     async def _send_batches(self) -> None:
-        await is_set_within(self._has_token, FIRST_DELAY)
+        if await is_set_within(self._has_token, FIRST_DELAY):
+            await asyncio.sleep(PERIOD)
         while await self._has_events.wait():
-            await asyncio.sleep(DELAY)
             await self._send()
+            await asyncio.sleep(PERIOD)
 
     async def _send(self) -> None:
         batch, self._batch, self._size = self._batch, [], 0
@@ -140,8 +143,12 @@ class EventDecoder:
 
     async def decode(self, chunk: Json) -> AsyncIterator[Event]:
         """Yield the events of a chunk."""
+        large = self._records.large_events.get((chunk["run"], chunk["attempt"]), LargeEvents())
         for number, mode, namespace, node, content in chunk["events"]:
-            if (mode in (START, END) or self._wants(mode)) and (text := await self._text(mode, content)):
+            if mode not in (START, END) and not self._wants(mode):
+                continue
+            cached, text = large.get(mode, (0, ""))
+            if cached == number or (text := await self._text(mode, content)):
                 self._previous[mode], seq = text, chunk["attempt"] * SPAN + number
                 yield Event(chunk["run"], chunk["protocol"], chunk["millis"], seq, mode, text, namespace, node)
 

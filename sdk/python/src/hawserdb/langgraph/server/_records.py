@@ -17,6 +17,7 @@ import heapq
 import itertools
 import logging
 import random
+import weakref
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar
 
@@ -76,11 +77,17 @@ def _index(agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
     return tags, int(1e6 * seconds_of(record["updated_at"]))
 
 
+class LargeEvents(dict[str, tuple[int, str]]):
+    """The number and the JSON of an attempt's newest large event, by mode."""
+
+
 class Records:
     """The agents below ``server/``. All ids are canonical UUIDs."""
 
     def __init__(self, hawser: AsyncHawser) -> None:
         self.hawser = hawser
+        self.large_events = weakref.WeakValueDictionary[tuple[str, int], LargeEvents]()
+        """A cache for readers in the worker's own process, by run id and attempt. An entry lives as long as its writer."""
 
     def agent(self, *path: str) -> AsyncAgent:
         """Return a new handle."""

@@ -17,6 +17,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import orjson
+from langchain_core.messages import AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage
 from langgraph.types import Interrupt, Send
 from pydantic import BaseModel
 from starlette.exceptions import HTTPException
@@ -29,6 +30,7 @@ MAX_SCAN = 10_000  # records that one search reads
 PAGE: Fields = {"limit": range(1, 1001), "offset": range(MAX_SCAN)}
 SORTED: Fields = {**PAGE, "sort_order": {"asc", "desc"}, "select": [str]}
 IF_EXISTS = {"raise", "do_nothing"}
+MESSAGES = {AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage}  # these classes have no custom serializers
 TYPES = {str: "a string", dict: "an object", list: "a list", bool: "true or false", int: "an integer", float: "a number"}
 
 
@@ -143,8 +145,8 @@ def plain(value: object) -> Any:
 
 
 def _convert(value: Any) -> object:
-    if isinstance(value, BaseModel):
-        return value.model_dump()
+    if isinstance(value, BaseModel):  # model_dump is slow, and each "values" event contains all messages
+        return {**vars(value), **(value.model_extra or {})} if type(value) in MESSAGES else value.model_dump()
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Interrupt):
