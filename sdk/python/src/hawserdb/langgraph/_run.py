@@ -307,6 +307,8 @@ class Run:
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
         labels = {STATUS: status}
         takeover = self._takeover
+        if error and not self.is_offered:  # a sync node can outlive its run, and must not save under the server's next claim
+            self.is_superseded = True
         if status in (EXITED, DRAINED):
             resumes = takeover.resumes + (status == EXITED) if takeover and self._log.newest == self._resumed_at else 0
             labels = running_labels(self._prefix, self._topic, NO_LEASE, resumes)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import functools
 import os
@@ -35,6 +36,7 @@ from ._worker import work
 from .compat import connect_local_clients
 
 FOLDER = "langgraph.hawser"
+THREADS = 500  # for sync nodes and searches; asyncio's default allows only a few runs at a time
 LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drained worker
 
 
@@ -89,6 +91,7 @@ async def _health(backend: Backend, _: Request) -> Response:
 
 @contextlib.asynccontextmanager
 async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
+    asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(THREADS))
     custom = backend.project.app
     async with backend.hawser, custom.router.lifespan_context(custom) if custom else contextlib.nullcontext() as state:
         await backend.records.set_retention()

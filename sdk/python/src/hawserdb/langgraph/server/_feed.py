@@ -23,7 +23,7 @@ from ._tasks import background
 from ._wire import Json, encode, seconds_of
 
 PERIOD = 5.0  # seconds between two checks of the thread's record
-LATE = 1.0  # seconds of silence after which the remaining events of an ended run count as lost
+LATE = 3.0  # seconds of silence after which the remaining events of an ended run count as lost
 MAX_BATCH = 256 << 10  # characters
 REMOVED: Json = {"status": "interrupted", "attempt": 0}  # the outcome of a run that has no record
 

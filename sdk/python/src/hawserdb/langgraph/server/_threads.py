@@ -63,15 +63,26 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
         if has_checkpoints:
             thread["status"] = status_of(await snapshot(backend, thread, None))
         if "thread_id" not in options or not (await records.find("threads", thread_id))[1]:
-            with contextlib.suppress(Conflict, Fenced):
-                await records.save(
-                    records.agent("threads", thread_id), thread, {records.agent("work", thread_id): {}}, due=_due(thread)
-                )
+            with contextlib.suppress(Conflict):
+                await _save_new(backend, thread)
                 return {**thread, "is_new": True}
     _, existing = await records.find("threads", thread_id)
     if options.get("if_exists") != "do_nothing" or not _records.matches(existing, allowed, {}):
         raise HTTPException(409, f"thread {thread_id} already exists")
     return existing
+
+
+async def _save_new(backend: Backend, thread: Json) -> None:
+    """Create a thread's record together with its served agent. Raise Conflict if the thread exists."""
+    records = backend.records
+    agent, work = records.agent("threads", thread["thread_id"]), records.agent("work", thread["thread_id"])
+    try:
+        await records.save(agent, thread, {work: {}}, due=_due(thread))
+    except Fenced:  # an agent stays fenced after its deletion
+        if (await records.find("threads", thread["thread_id"]))[1]:
+            raise Conflict("the thread exists") from None
+        async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
+            await records.save(agent, thread, {own: {}}, due=_due(thread))
 
 
 async def create(call: Call) -> Json:

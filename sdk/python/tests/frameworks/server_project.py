@@ -1,0 +1,206 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The graphs and handlers that the tests of the LangGraph server deploy. Files in the working directory control them."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import itertools
+import os
+import pathlib
+import signal
+import threading
+import time
+
+from langchain_core.language_models import BaseChatModel
+from langchain_core.language_models.chat_models import agenerate_from_stream
+from langchain_core.messages import AIMessage, AIMessageChunk
+from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
+from langgraph.graph import MessagesState, StateGraph
+from langgraph.runtime import Runtime
+from langgraph.types import interrupt
+from langgraph_sdk import Auth
+from starlette.applications import Starlette
+from starlette.responses import JSONResponse
+from starlette.routing import Route
+
+from hawserdb.langgraph.server._worker import Attempt
+
+
+def crash_point(name):
+    """Kill the first process that arrives after a test has created the file kill-NAME."""
+    try:
+        pathlib.Path(f"kill-{name}").unlink()
+    except FileNotFoundError:
+        return
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+def add_crash_point(name):
+    method = getattr(Attempt, name)
+
+    async def call(*args):
+        result = await method(*args)
+        if result or args[0]._thread["open"]:
+            crash_point(name)
+        return result
+
+    setattr(Attempt, name, call)
+
+
+for step in ("_load", "_begin", "_call_graph", "_end"):
+    add_crash_point(step)
+
+
+class Echo(BaseChatModel):
+    """Repeats the last message. For the message hold-NAME, it waits after its first token while that file exists."""
+
+    @property
+    def _llm_type(self):
+        return "echo"
+
+    def _generate(self, *_, **__):
+        raise NotImplementedError
+
+    async def _agenerate(self, messages, *_, **__):
+        return await agenerate_from_stream(self._astream(messages))
+
+    async def _astream(self, messages, *_, **__):
+        text = messages[-1].text
+        yield ChatGenerationChunk(message=AIMessageChunk("re: "))
+        crash_point("token")
+        if text.startswith("hold-"):
+            pathlib.Path(f"{text}.{os.getpid()}").touch()
+            while pathlib.Path(text).exists():
+                await asyncio.sleep(0.02)
+        if text == "fail":
+            raise ValueError("the model is broken")
+        if text == "poison":
+            os.kill(os.getpid(), signal.SIGKILL)
+        yield ChatGenerationChunk(message=AIMessageChunk(text, chunk_position="last"))
+
+
+@dataclasses.dataclass
+class Context:
+    tone: str = "plain"
+
+
+class State(MessagesState):
+    tone: str
+    user: str
+    answers: list
+    pid: int
+
+
+async def reply(state: State):
+    return {"messages": [await Echo().ainvoke(state["messages"])]}
+
+
+async def sign(_: State, runtime: Runtime[Context]):
+    user = runtime.server_info.user
+    return {"tone": runtime.context.tone, "user": user and user.identity, "pid": os.getpid()}
+
+
+async def send(_: State):
+    return {}
+
+
+async def ask(_: State):
+    first = interrupt("first?")
+    crash_point("answer")
+    return {"answers": [first, interrupt("second?")]}
+
+
+barrier = threading.Barrier(40)
+
+
+def meet(_: State):
+    barrier.wait(100)
+
+
+async def overflow(_: State, runtime: Runtime[Context]):
+    for _ in range(10_000):
+        runtime.stream_writer(os.urandom(4000).hex())
+
+
+def block(state: State):
+    pathlib.Path(f"{state['messages'][-1].text}.{os.getpid()}").touch()
+    while pathlib.Path(state["messages"][-1].text).exists():
+        time.sleep(0.02)
+    return {"tone": "too late"}
+
+
+def call_subgraph(state: State):
+    try:
+        sequence(block).compile().invoke(state)
+    finally:
+        pathlib.Path(f"done-{state['messages'][-1].text}").touch()
+
+
+def sequence(*nodes):
+    builder = StateGraph(State, Context).add_sequence(nodes)
+    return builder.set_entry_point(next(iter(builder.nodes)))
+
+
+chat = sequence(reply, sign, send)
+blocking = sequence(call_subgraph)
+crowd = sequence(meet)
+flood = sequence(overflow, reply)
+approval = sequence(ask)
+nested = sequence(("inner", chat.compile(checkpointer=True)))
+
+
+class Delegate(BaseChatModel):
+    """Calls a tool of Deep Agents for the message "start TEXT" or "check TASK"."""
+
+    @property
+    def _llm_type(self):
+        return "delegate"
+
+    def bind_tools(self, *_, **__):
+        return self
+
+    def _generate(self, messages, *_, **__):
+        unanswered = itertools.takewhile(lambda message: message.type == "human", reversed(messages))  # includes notifications
+        verb, _, text = next((each.text for each in unanswered if each.text.startswith(("start ", "check "))), "").partition(" ")
+        args = {"start": {"description": text, "subagent_type": "helper"}, "check": {"task_id": text}}.get(verb)
+        calls = [{"name": f"{verb}_async_task", "args": args, "id": f"call-{len(messages)}"}] if args else []
+        return ChatResult(generations=[ChatGeneration(message=AIMessage("ok", tool_calls=calls))])
+
+
+def deep():
+    from deepagents import create_deep_agent
+
+    return create_deep_agent(Delegate(), subagents=[{"name": "helper", "description": "Helps.", "graph_id": "chat"}])
+
+
+auth = Auth()
+
+
+@auth.authenticate
+async def authenticate(authorization):
+    assert authorization
+    return {"identity": authorization, "token": "the-secret"}
+
+
+def check_denial(ctx):
+    """The user deny:PERMISSION acts as ada, without that permission."""
+    assert ctx.user.identity != f"deny:{ctx.resource}.{ctx.action}"
+    return "ada" if ctx.user.identity.startswith("deny:") else ctx.user.identity
+
+
+@auth.on
+async def own_records(ctx, value):
+    owner = {"owner": check_denial(ctx)}
+    value.setdefault("metadata", {}).update(owner)
+    return owner
+
+
+@auth.on.store
+async def own_items(ctx, value):
+    value["namespace"] = (check_denial(ctx), *value["namespace"])
+
+
+app = Starlette(routes=[Route("/me", lambda request: JSONResponse(request.user.identity))])

@@ -1,0 +1,145 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs of the LangGraph server survive killed, paused and stopped processes. SHORT=1 omits the tests named server_trial."""
+
+from __future__ import annotations
+
+import signal
+import time
+
+import pytest
+from server_processes import Deployment, command, say, subscribe, texts, turns
+from wait import until
+
+
+@pytest.fixture(scope="module")
+def front(hawser, tmp_path_factory):
+    with Deployment(tmp_path_factory.mktemp("faults"), hawser) as deployment:
+        process = deployment.start("--no-worker")
+        process.workers = []
+        yield process
+
+
+@pytest.fixture
+def workers(front):
+    """Two live workers, by pid."""
+    front.workers = [each for each in front.workers if each.poll() is None]
+    front.workers += [front.deployment.start() for _ in range(2 - len(front.workers))]
+    return {each.pid: each for each in front.workers}
+
+
+@pytest.fixture
+def thread(front):
+    return front.sdk.threads.create()["thread_id"]
+
+
+def await_kill(workers):
+    until(lambda: any(each.poll() == -signal.SIGKILL for each in workers.values()))
+
+
+def points(*names):
+    """Return crash points, all but the first for the trial only."""
+    return pytest.mark.parametrize("point", names, ids=[names[0], *(f"server_trial-{name}" for name in names[1:])])
+
+
+@points("_call_graph", "_load", "_begin", "token", "_end")
+def test_a_run_continues_with_its_request_after_a_kill(front, workers, thread, point):
+    (front.deployment.folder / f"kill-{point}").touch()
+    *_, last = front.sdk.runs.stream(thread, "chat", input=say("hi"), context={"tone": "dry"}, interrupt_before=["send"])
+    await_kill(workers)
+    assert (texts(last.data), last.data["tone"]) == (turns("hi"), "dry")
+    assert front.sdk.threads.get_state(thread)["next"] == ["send"]
+    assert front.sdk.threads.get(thread)["status"] == "interrupted"
+    assert [run["status"] for run in front.sdk.runs.list(thread)] == ["success"]
+
+
+@points("answer", "_begin", "_call_graph")
+def test_one_yes_answers_one_question(front, workers, thread, point):
+    front.sdk.runs.wait(thread, "approval", input=say("hi"))
+    (front.deployment.folder / f"kill-{point}").touch()
+    [question] = front.sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]
+    await_kill(workers)
+    assert question["value"] == "second?"
+    assert front.sdk.runs.wait(thread, "approval", command={"resume": "no"})["answers"] == ["yes", "no"]
+
+
+def test_a_paused_worker_writes_nothing(front, workers, thread):
+    hold, hawser = front.deployment.hold(), front.deployment.hawser
+    command(front, thread, "run.start", assistant_id="chat", input=say(hold.text)).raise_for_status()
+    events = subscribe(front, thread)
+    partial = next(event["data"]["id"] for event in events if event["method"] == "messages")
+    paused = workers[hold.await_workers()[0]]
+    paused.send_signal(signal.SIGSTOP)
+    hold.await_workers(2)
+    hold.release()
+    retraction, *_, last = (event["data"] for event in events if event["method"] == "values")
+    assert retraction["messages"][-1] == {"type": "ai", "id": partial, "content": ""}
+    assert texts(last) == turns(hold.text)
+    work = hawser.agent(f"server/work/{thread}")
+    until(lambda: not hawser.agent(work.name).receive(timeout=0))
+
+    def written():
+        with work.follow_stream(after="now") as reader:
+            return reader.position, {each.name: each.head for each in hawser.agents() if thread in each.name}
+
+    before = written()
+    paused.send_signal(signal.SIGCONT)
+    paused.http.get("/ok").raise_for_status()
+    paused.terminate()
+    assert paused.wait(120) == 0
+    assert written() == before
+
+
+@pytest.mark.parametrize("graph", ["chat", pytest.param("nested", id="server_trial")])
+def test_sigterm_finishes_the_step_and_hands_over_the_run(front, workers, thread, graph):
+    hold = front.deployment.hold()
+    run = front.sdk.runs.create(thread, graph, input=say(hold.text))["run_id"]
+    stopped = workers[hold.await_workers()[0]]
+    stopped.terminate()
+    until(lambda: "Shutting down" in stopped.log.read_text())
+    hold.release()
+    values = front.sdk.runs.join(thread, run)
+    assert stopped.wait(120) == 0
+    assert texts(values) == turns(hold.text)
+    assert hold.await_workers() == [stopped.pid] != [values["pid"]]
+
+
+def test_server_trial_queued_runs_keep_their_order_after_a_kill(front, workers, thread):
+    hold = front.deployment.hold()
+    runs = [front.sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in (hold.text, "b", "c")]
+    workers[hold.await_workers()[0]].kill()
+    start = time.monotonic()
+    hold.await_workers(2)
+    print(f"takeover after {time.monotonic() - start:.1f} s")  # noqa: T201
+    hold.release()
+    assert texts(front.sdk.runs.join(thread, runs[-1])) == turns(hold.text, "b", "c")
+
+
+def test_server_trial_a_run_that_kills_its_workers_fails(front, workers, thread):
+    front.workers += [front.deployment.start() for _ in range(2)]
+    *_, last = front.sdk.runs.stream(thread, "chat", input=say("poison"))
+    assert last.data["error"] == "RunCrashed"
+    assert sum(each.poll() is None for each in front.workers) == 1
+
+
+def test_server_trial_a_stream_survives_a_restart_on_the_default_folder(tmp_path):
+    with Deployment(tmp_path, None) as deployment:
+        server, hold = deployment.start(), deployment.hold()
+        parts = server.sdk.runs.stream(None, "chat", input=say(hold.text))
+        next(parts)
+        hold.await_workers()
+        server.kill()
+        server.wait()
+        hold.release()
+        deployment.start("--port", server.url.rpartition(":")[2])
+        assert texts(list(parts)[-1].data) == turns(hold.text)
+        assert (tmp_path / "langgraph.hawser").is_dir()
+
+
+def test_server_trial_a_run_times_out(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        sdk = deployment.start("--run-timeout", "0.5").sdk
+        first, *_, last = sdk.runs.stream(None, "chat", input=say(deployment.hold().text))
+        assert last.data["error"] == "TimeoutError"
+        assert sdk.runs.get(first.data["thread_id"], first.data["run_id"])["status"] == "timeout"

@@ -1,0 +1,52 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The example and the manual's programs for the LangGraph server."""
+
+from __future__ import annotations
+
+import pathlib
+import subprocess
+import sys
+
+from pages import blocks
+from server_processes import Deployment, say, texts, turns
+
+EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "examples/langgraph_server"
+
+
+def run_page(page, **urls):
+    """Run the first program of a page, with URLs in place of its quoted addresses."""
+    program = blocks(page, "python")[0].replace('"http://localhost:2024"', repr(urls["new"]))
+    program = program.replace('"https://old.example.com"', repr(urls.get("old")))
+    assert program.count("url=") == sum(repr(url) in program for url in urls.values())
+    return subprocess.check_output([sys.executable, "-c", program], text=True, timeout=120)
+
+
+def test_server_trial_the_example_survives_a_kill(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        deployment.env["API_KEYS"] = '{"key": "ada"}'
+        first = deployment.start("--config", EXAMPLE / "langgraph.json")
+        assert first.http.post("/threads").status_code == 401
+        parts = deployment.client(first, Authorization="Bearer key").runs.stream(None, "counter", input={"count": 0})
+        run = next(parts).data
+        next(part for part in parts if part.data["count"])
+        parts.close()
+        first.kill()
+        second = deployment.client(deployment.start("--config", EXAMPLE / "langgraph.json"), Authorization="Bearer key")
+        assert second.runs.join(run["thread_id"], run["run_id"]) == {"count": 20}
+
+
+def test_server_trial_the_programs_of_the_guides(hawser, tmp_path_factory):
+    config = {"graphs": {"agent": "server_project:chat"}}
+    with (
+        Deployment(tmp_path_factory.mktemp("old"), hawser, **config) as a,
+        Deployment(tmp_path_factory.mktemp("new"), hawser, **config) as b,
+    ):
+        old, new = a.start(), b.start()
+        assert run_page("langgraph-server.md", new=old.url) == "re: Hello"
+        [thread] = old.sdk.threads.search()
+        for _ in range(2):
+            run_page("frameworks/langgraph-server-migration.md", old=old.url, new=new.url)
+        assert [(each["metadata"], each["status"]) for each in new.sdk.threads.search()] == [(thread["metadata"], "idle")]
+        assert texts(new.sdk.runs.wait(thread["thread_id"], "agent", input=say("again"))) == turns("Hello", "again")
