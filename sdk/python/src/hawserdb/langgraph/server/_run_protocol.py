@@ -23,7 +23,8 @@ from ._wire import Fields, Json, checked, encode, listed
 
 ATTACHED: Fields = {**CREATE, "on_disconnect": {"cancel", "continue"}}
 JOIN: Fields = {"cancel_on_disconnect": bool}
-JOIN_STREAM: Fields = {**JOIN, "stream_mode": [MODES]}
+# The React hook sends checkpoint_id as a hint that earlier events are needless. The protocol permits a complete replay.
+JOIN_STREAM: Fields = {**JOIN, "stream_mode": [MODES], "checkpoint_id": str}
 JOIN_THREAD: Fields = {"stream_mode": [{"run_modes", "lifecycle", "state_update"}]}
 CANCEL: Fields = {**_runs.ACTION, "wait": bool}
 MAX_BATCH = 100  # runs
