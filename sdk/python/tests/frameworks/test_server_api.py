@@ -230,6 +230,15 @@ def test_a_cron_starts_one_run_for_each_time(server, sdk, thread):
     assert sdk.crons.update(key, enabled=False)["next_run_date"] is None
 
 
+def test_deleting_a_thread_deletes_only_its_crons(sdk, thread):
+    other, metadata = sdk.threads.create()["thread_id"], {f"key{i}": "x" for i in range(13)}  # the max with tags
+    for each in (thread, other):
+        sdk.crons.create_for_thread(each, "chat", schedule="7 3 29 2 *", metadata=metadata)
+    sdk.threads.delete(thread)
+    assert [sdk.crons.count(thread_id=each) for each in (thread, other)] == [0, 1]
+    sdk.threads.delete(other)
+
+
 def test_remote_graph(sdk):
     graph, config = RemoteGraph("approval", sync_client=sdk), {"configurable": {"thread_id": str(uuid.uuid4())}}
     graph.invoke(say("hi"), config)

@@ -166,3 +166,8 @@ def test_a_background_subagent_of_deep_agents_runs_as_the_user(ada):
         (f"on_tool_{end}", "check_async_task") for end in ("start", "end")
     ]
     assert "re: ropes" in str(parts[-1].data["output"])
+
+
+def test_an_unknown_method_needs_a_user(server):
+    assert server.http.get("/threads").status_code == 401
+    assert server.http.get("/threads", headers={"Authorization": "ada"}).status_code == 404

@@ -18,7 +18,8 @@ from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
-from starlette.routing import Route
+from starlette.routing import Match, Route
+from starlette.types import Scope
 
 from ...aio import AsyncHawser
 from ...errors import HawserError, Invalid
@@ -38,6 +39,13 @@ from .compat import connect_local_clients
 FOLDER = "langgraph.hawser"
 THREADS = 500  # for sync nodes and searches; asyncio's default allows only a few runs at a time
 LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drained worker
+
+
+class _Route(Route):
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        """Treat another method like another path, so that the request is authenticated and can reach ``http.app``."""
+        match, child = super().matches(scope)
+        return (match, child) if match is Match.FULL else (Match.NONE, {})
 
 
 def create_app(
@@ -73,9 +81,9 @@ def create_app(
     project = Project(pathlib.Path(config))
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
     backend = Backend(project, AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"), ttl, run_timeout)
-    routes = [Route(row.path, functools.partial(dispatch, backend, row), methods=[row.method]) for row in ROUTES]
+    routes = [_Route(row.path, functools.partial(dispatch, backend, row), methods=[row.method]) for row in ROUTES]
     app = local.app = Starlette(
-        routes=[Route("/ok", functools.partial(_health, backend)), *routes],
+        routes=[_Route("/ok", functools.partial(_health, backend)), *routes],
         exception_handlers={HTTPException: on_error, HawserError: on_error},
         lifespan=lambda _: _lifespan(backend, worker),
     )

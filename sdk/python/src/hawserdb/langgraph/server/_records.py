@@ -73,6 +73,8 @@ def _index(agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
     tags = _tags(record["metadata"])
     tags = tags if len(tags) <= MAX_INDEXED else [OVERFLOW]
     status = [f"status:{record['status']}"] if "status" in record else []
+    if "cron_id" in record and record["thread_id"]:
+        tags.append(f"thread:{record['thread_id']}")
     tags = ["stateless"] if record.get("is_stateless") else [LISTED + agent.name.split("/")[1], *status, *tags]
     return tags, int(1e6 * seconds_of(record["updated_at"]))
 
@@ -133,9 +135,9 @@ class Records:
                 raise
             log.warning("cannot set retention; an operator must set the policies in the server's reference: %s", error)
 
-    async def delete_below(self, *path: str) -> None:
-        """Delete the agents below a name, and the agent with that name."""
-        async for info in self.hawser.agents(self.agent(*path).name):
+    async def delete_below(self, *path: str, tags: list[str] | None = None) -> None:
+        """Delete the agents below a name, and the agent with that name, if they have all tags."""
+        async for info in self.hawser.agents(self.agent(*path).name, tags=tags):
             with contextlib.suppress(NotFound):
                 await self.hawser.agent(info.name).delete()
 

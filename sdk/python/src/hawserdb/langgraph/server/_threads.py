@@ -149,7 +149,7 @@ async def copy(call: Call) -> Json:
 
 
 async def delete(call: Call) -> None:
-    """Cancel the runs of a thread, and delete it."""
+    """Cancel the runs of a thread, and delete it with its crons."""
     thread, allowed = await call.thread()
     await _delete(call.backend, thread["thread_id"], allowed)
 
@@ -188,6 +188,7 @@ async def _remove(backend: Backend, thread_id: str) -> None:
         if not thread.get("is_deleted"):
             return
         await backend.saver.adelete_thread(thread_id)
+        await retried(lambda: records.delete_below("crons", tags=[f"thread:{thread_id}"]))
         await records.delete_below("runs", thread_id)
         await records.delete_below("large", thread_id)
         with contextlib.suppress(NotFound):
