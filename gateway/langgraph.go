@@ -22,6 +22,7 @@ import (
 const (
 	checkpointLabel = "checkpoint"
 	answeredLabel   = "answered" // this label lets the program find the threads that are ready to resume
+	servedLabel     = "served"   // marks a question that only a run of the LangGraph server can answer
 
 	// LangGraph stores a graph's questions and resume values among the writes to its checkpoint.
 	interruptChannel, resumeChannel = "__interrupt__", "__resume__"
@@ -59,6 +60,9 @@ func answerThread(ctx context.Context, c *client.Client, name string, version ui
 	}
 	if head.Version.ContentType != thread.ContentType {
 		return refuse(hawser.CodeRefused, "the agent is not a LangGraph thread; answer in the program that asked")
+	}
+	if _, isServed := head.Version.Labels[servedLabel]; isServed {
+		return refuse(hawser.CodeRefused, "the thread belongs to a LangGraph server; answer in its frontend, or start a run there with command.resume")
 	}
 	t, err := parseThread(head.State)
 	if err != nil {

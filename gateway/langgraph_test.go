@@ -38,7 +38,9 @@ func TestAnswers_Thread(t *testing.T) {
 		save("damaged", `,["write","a",-3,"__interrupt__","","json",99]`, question)
 		save("negative", `,["write","a",-3,"__interrupt__","","json",-1]`, question)
 		a.call("PUT", "/v1/state/other", "{}", "Hawser-Label: hawser.asks=Well%3F").want(t, 201, "")
-		for name, says := range map[string]string{"two": "2 open questions", "secret": "encrypted", "strange": "serializer", "damaged": "truncated", "negative": "truncated", "other": "not a LangGraph thread"} {
+		a.call("PUT", "/v1/state/served", fmt.Sprintf(head, asks)+"\n{}"+question,
+			"Content-Type: application/vnd.langgraph.checkpoint", "Hawser-Label: hawser.asks=Well%3F", "Hawser-Label: served=true").want(t, 201, "")
+		for name, says := range map[string]string{"served": "LangGraph server", "two": "2 open questions", "secret": "encrypted", "strange": "serializer", "damaged": "truncated", "negative": "truncated", "other": "not a LangGraph thread"} {
 			if got := a.call("POST", "/v1/answers/"+name, answer).want(t, 409, "refused"); !strings.Contains(got.body, says) {
 				t.Errorf("%s: %s", name, got.body)
 			}
@@ -59,7 +61,7 @@ func TestAnswers_Thread(t *testing.T) {
 		}
 		var left waitingList
 		a.call("GET", "/v1/waiting", "").want(t, 200, "").decode(t, &left)
-		if len(left.Waiting) != 6 || left.Waiting[0].Text != "Go on?" {
+		if len(left.Waiting) != 7 || left.Waiting[0].Text != "Go on?" {
 			t.Errorf("there wait %v", left)
 		}
 	})
