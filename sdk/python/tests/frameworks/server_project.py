@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import dataclasses
 import itertools
 import os
@@ -26,6 +27,8 @@ from starlette.applications import Starlette
 from starlette.responses import JSONResponse
 from starlette.routing import Route
 
+from hawserdb import OwnershipLost
+from hawserdb.langgraph.server._saver import ServerSaver
 from hawserdb.langgraph.server._worker import Attempt
 
 
@@ -54,6 +57,14 @@ for step in ("_load", "_begin", "_call_graph", "_end"):
     add_crash_point(step)
 
 
+def copy_thread(*args, copy=ServerSaver.copy_thread):
+    copy(*args)
+    crash_point("copy")
+
+
+ServerSaver.copy_thread = copy_thread
+
+
 class Echo(BaseChatModel):
     """Repeats the last message. For the message hold-NAME, it waits after its first token while that file exists."""
 
@@ -73,8 +84,12 @@ class Echo(BaseChatModel):
         crash_point("token")
         if text.startswith("hold-"):
             pathlib.Path(f"{text}.{os.getpid()}").touch()
-            while pathlib.Path(text).exists():
-                await asyncio.sleep(0.02)
+            try:
+                while pathlib.Path(text).exists():
+                    await asyncio.sleep(0.02)
+            except asyncio.CancelledError:
+                pathlib.Path(f"cancelled-{text}").touch()
+                raise
         if text == "fail":
             raise ValueError("the model is broken")
         if text == "poison":
@@ -139,6 +154,19 @@ def call_subgraph(state: State):
         pathlib.Path(f"done-{state['messages'][-1].text}").touch()
 
 
+def remember(state: State, runtime: Runtime[Context]):
+    block(state)
+    text = state["messages"][-1].text
+    runtime.stream_writer(f"{os.getpid()} " * 10_000)
+    with contextlib.suppress(OwnershipLost):
+        runtime.store.put((text,), str(os.getpid()), {})
+    pathlib.Path(f"done-{text}.{os.getpid()}").touch()
+
+
+def confirm(_: State):
+    interrupt("sure?")
+
+
 def sequence(*nodes):
     builder = StateGraph(State, Context).add_sequence(nodes)
     return builder.set_entry_point(next(iter(builder.nodes)))
@@ -148,6 +176,8 @@ chat = sequence(reply, sign, send)
 blocking = sequence(call_subgraph)
 crowd = sequence(meet)
 flood = sequence(overflow, reply)
+memory = sequence(remember)
+pair = sequence(confirm).add_node("other", confirm).set_entry_point("other")
 approval = sequence(ask)
 nested = sequence(("inner", chat.compile(checkpointer=True)))
 

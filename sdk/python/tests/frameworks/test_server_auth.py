@@ -5,12 +5,17 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import subprocess
 import sys
 
 import pytest
 from server_processes import Deployment, say, texts, turns
 
+from hawserdb import NotFound, VersionGone
+from hawserdb.langgraph.server._auth import Filter
+from hawserdb.langgraph.server._records import contains
 from hawserdb.langgraph.server._routes import ROUTES
 
 RUN = {"assistant_id": "chat", "input": say("hi")}
@@ -171,3 +176,39 @@ def test_a_background_subagent_of_deep_agents_runs_as_the_user(ada):
 def test_an_unknown_method_needs_a_user(server):
     assert server.http.get("/threads").status_code == 401
     assert server.http.get("/threads", headers={"Authorization": "ada"}).status_code == 404
+
+
+def test_the_secrets_of_a_config_are_not_kept(server, ada):
+    thread, hawser = ada.threads.create()["thread_id"], server.deployment.hawser
+    ada.runs.wait(thread, **RUN, config={"configurable": {"__key": "the-secret", "tokens": {"mail": "the-secret"}, "tone": "dry"}})
+    record = hawser.agent(f"server/threads/{thread}")
+    assert record.load()["config"]["configurable"] == {"tone": "dry"}
+    assert "the-secret" not in str([record.load(version=each.number) for each in record.versions()])
+
+
+def test_a_reused_id_shows_nothing_of_its_other_owner(server, ada):
+    thread, carl = ada.threads.create()["thread_id"], server.deployment.client(server, Authorization="carl")
+    large = server.deployment.hawser.agent(f"server/large/{thread}/values")
+    ada.runs.wait(thread, "nested", input=say("earlier " * 3000))
+    old_stream, old_head = ada.threads.join_stream(thread, last_event_id="-"), large.show().head
+    next(old_stream)
+    ada.threads.delete(thread)
+    assert not carl.threads.create(thread_id=thread)["values"]
+    carl.runs.wait(thread, "nested", input=say("later " * 3000))
+    with contextlib.closing(carl.threads.join_stream(thread, last_event_id="-")) as stream:
+        parts = list(itertools.takewhile(lambda part: part.data.get("status") != "run_done", stream))
+    assert texts(parts[-1].data) == turns("later " * 3000)
+    assert "earlier " not in str([parts, carl.threads.get_history(thread, limit=100)])
+    assert len(carl.runs.list(thread)) == 1
+    assert "later " not in str(list(old_stream))
+    with pytest.raises((NotFound, VersionGone)):  # a slow reader may still have an event that names this version
+        large.load(version=old_head, as_=bytes)
+
+
+@pytest.mark.parametrize(("stored", "other"), [(True, 1), (0, False), ([{"a": True}], [{"a": 1}])])
+def test_a_filter_distinguishes_booleans_from_numbers(stored, other):
+    metadata = {"one": stored, "many": [stored]}
+    for value in (stored, other):
+        assert Filter.of({"one": value}).allows({"metadata": metadata}) == (value is stored)
+        assert Filter.of({"many": {"$contains": [value]}}).allows({"metadata": metadata}) == (value is stored)
+        assert contains(metadata, {"one": value}) == (value is stored)

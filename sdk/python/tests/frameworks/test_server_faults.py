@@ -8,9 +8,12 @@ from __future__ import annotations
 import signal
 import time
 
+import httpx
 import pytest
 from server_processes import Deployment, command, say, subscribe, texts, turns
 from wait import until
+
+from hawserdb.langgraph.server._records import due_order
 
 
 @pytest.fixture(scope="module")
@@ -143,3 +146,57 @@ def test_server_trial_a_run_times_out(hawser, tmp_path):
         first, *_, last = sdk.runs.stream(None, "chat", input=say(deployment.hold().text))
         assert last.data["error"] == "TimeoutError"
         assert sdk.runs.get(first.data["thread_id"], first.data["run_id"])["status"] == "timeout"
+
+
+@pytest.mark.parametrize("graph", ["memory", "blocking"])
+def test_server_trial_the_sync_node_of_a_paused_worker_writes_nothing(front, workers, thread, graph):
+    hold, hawser = front.deployment.hold(), front.deployment.hawser
+    run = front.sdk.runs.create(thread, graph, input=say(hold.text), stream_mode="custom")["run_id"]
+    paused = workers[hold.await_workers()[0]]
+    paused.send_signal(signal.SIGSTOP)
+    hold.await_workers(2)
+    hold.release()
+    parts = list(front.sdk.runs.join_stream(thread, run))
+    [done] = front.deployment.folder.glob(f"done-{hold.text}*")
+    done.unlink()
+
+    def written():
+        prefixes = (f"langgraph/{thread}", f"server/large/{thread}", f"langgraph-store/{hold.text}")
+        return {each.name: each.head for prefix in prefixes for each in hawser.agents(prefix)}
+
+    assert len(before := written()) > 1
+    paused.send_signal(signal.SIGCONT)
+    until(lambda: list(front.deployment.folder.glob(f"done-{hold.text}*")))
+    assert written() == before
+    hawser.agent(f"server/large/{thread}/custom").save(b'"stale"', overwrite=True)  # a write that was already in flight
+    assert list(front.sdk.runs.join_stream(thread, run)) == parts
+
+
+def test_server_trial_deploys_during_a_long_node_are_no_crashes(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        server, hold = deployment.start(), deployment.hold()
+        run = server.sdk.runs.create(None, "chat", input=say(hold.text))
+        record = deployment.hawser.agent(f"server/threads/{run['thread_id']}")
+        for count in (1, 2, 3):
+            hold.await_workers(count)
+            server.terminate()
+            until(lambda: (entry := record.load()["open"][0])["attempt"] in entry.get("excused", ()))
+            server.kill()
+            server = deployment.start()
+        hold.release()
+        assert texts(server.sdk.runs.join(run["thread_id"], run["run_id"])) == turns(hold.text)
+
+
+def test_server_trial_a_kill_during_a_copy_leaves_no_thread(front, workers, thread):
+    hawser = front.deployment.hawser
+    front.sdk.threads.update(thread, metadata={"origin": thread})
+    front.sdk.runs.wait(thread, "nested", input=say("hi"))
+    before = {each.name for each in hawser.agents() if each.version}
+    (front.deployment.folder / "kill-copy").touch()
+    with pytest.raises(httpx.TransportError):
+        front.workers[0].http.post(f"/threads/{thread}/copy")
+    await_kill(workers)
+    assert front.sdk.threads.count(metadata={"origin": thread}) == 1
+    for name in {each.name for each in hawser.agents("server/due") if each.version} - before:
+        hawser.agent(name).save({"at": 1}, tags=["due"], order=due_order(1), overwrite=True)
+    until(lambda: {each.name for each in hawser.agents() if each.version} <= before)

@@ -8,7 +8,11 @@ from __future__ import annotations
 import pathlib
 import subprocess
 import sys
+import uuid
 
+from langgraph.checkpoint.sqlite import SqliteSaver
+from langgraph.graph import MessagesState, StateGraph
+from langgraph.types import interrupt
 from pages import blocks
 from server_processes import Deployment, say, texts, turns
 
@@ -50,3 +54,17 @@ def test_server_trial_the_programs_of_the_guides(hawser, tmp_path_factory):
             run_page("frameworks/langgraph-server-migration.md", old=old.url, new=new.url)
         assert [(each["metadata"], each["status"]) for each in new.sdk.threads.search()] == [(thread["metadata"], "idle")]
         assert texts(new.sdk.runs.wait(thread["thread_id"], "agent", input=say("again"))) == turns("Hello", "again")
+
+
+def test_server_trial_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
+    thread, file = str(uuid.uuid4()), str(tmp_path / "old.sqlite")
+    with SqliteSaver.from_conn_string(file) as saver:
+        graph = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask").compile(saver)
+        graph.invoke(say("hi"), config := {"configurable": {"thread_id": thread}})
+        ids = [state.config["configurable"]["checkpoint_id"] for state in graph.get_state_history(config)]
+    with Deployment(tmp_path, hawser) as deployment:
+        subprocess.run([sys.executable, "-m", "hawserdb.langgraph", "copy", file], env=deployment.env, check=True, timeout=120)
+        sdk = deployment.start().sdk
+        assert sdk.threads.create(thread_id=thread, graph_id="approval")["status"] == "interrupted"
+        assert [state["checkpoint"]["checkpoint_id"] for state in sdk.threads.get_history(thread)] == ids
+        assert sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"] == "second?"

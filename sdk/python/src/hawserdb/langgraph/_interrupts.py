@@ -15,6 +15,7 @@ from .labels import is_refused
 
 ASKS = "hawser.asks"  # the label that marks an agent as waiting for a person; its value is the question
 ANSWERED = "answered"  # the label of a version in which the cluster has stored an answer
+SERVED = "served"  # beside ASKS: the cluster must refuse answers, because they would start no run of the server
 MAX_QUESTION = 100  # characters of a question in a label
 QUESTION_FIELDS = ("question", "message", "prompt", "title", "description")  # fields that may contain the question
 

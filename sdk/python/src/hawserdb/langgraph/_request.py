@@ -72,7 +72,7 @@ class Request:
             for key, value in given.get(section, {}).items():
                 if (key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID) or str(key).startswith(INTERNAL):
                     continue
-                if _is_storable(serde, key, value):
+                if is_storable(serde, key, value):
                     config.setdefault(section, {})[key] = value
                 elif key != "thread_id":
                     omitted.setdefault(section, []).append(str(key))
@@ -181,7 +181,7 @@ def _questions(writes: Sequence[PendingWrite]) -> list[tuple[str, str]]:
     ]
 
 
-def _is_storable(serde: SerializerProtocol, key: object, value: object) -> bool:
+def is_storable(serde: SerializerProtocol, key: object, value: object) -> bool:
     """Report whether an entry of a config may be stored. LangGraph itself stores scalars, unless their key begins with "__"."""
     if not isinstance(key, str) or key.startswith("__"):
         return False

@@ -16,7 +16,7 @@ from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailab
 from .._base.tags import Tagging
 from .._store.agent import Agent, Client, Unchanged, time_for
 from .._tasks.waits import Wait
-from ._interrupts import ASKS, without_question
+from ._interrupts import ASKS, SERVED, without_question
 from ._shown import Shown
 from ._status import LEASE, ThreadRun, ThreadStatus
 from .place import Place
@@ -78,6 +78,8 @@ class CheckpointLog:
         self.place = place
         self.root: CheckpointLog | None = None
         """For a subgraph, the log of its thread. The owner of a thread also owns its subgraphs."""
+        self.is_served = False
+        """Whether the thread belongs to the LangGraph server."""
         self.newest = ""
         """The greatest checkpoint id, or "" for none."""
         self.last = ""
@@ -276,6 +278,8 @@ class CheckpointLog:
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
+        if question is not None and self.is_served:
+            labels[SERVED] = "true"
         status = self.status.labels(newest, current.request if current else None)
         offsets = channel_offsets(record, state)
         hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]

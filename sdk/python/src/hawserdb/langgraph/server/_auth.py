@@ -17,7 +17,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from ...errors import Invalid
-from ._wire import Json, listed, plain
+from ._wire import Json, is_equal, listed, plain
 from .compat import authenticator_of, handler_of, resources_of
 
 ARGUMENTS = ("request", "scope", "body", "path", "method", "path_params", "query_params", "headers", "authorization")
@@ -72,8 +72,9 @@ class Filter:
     def allows(self, record: Json) -> bool:
         """Report whether a record meets all conditions."""
         metadata = record["metadata"]
-        return all(key in metadata and metadata[key] == value for key, value in self.equal.items()) and all(
-            isinstance(metadata.get(key), list) and all(item in metadata[key] for item in listed(value))
+        return all(key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()) and all(
+            isinstance(metadata.get(key), list)
+            and all(any(is_equal(item, each) for each in metadata[key]) for item in listed(value))
             for key, value in self.contained.items()
         )
 

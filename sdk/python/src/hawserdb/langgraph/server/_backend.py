@@ -20,11 +20,10 @@ from starlette.requests import Request
 
 from ...aio import AsyncHawser
 from ..compat import PRIVATE_PREFIX
-from ..store import HawserStore
 from ._auth import Caller, Filter, User
 from ._project import Project, factory_parameters
 from ._records import Records
-from ._saver import ServerSaver
+from ._saver import ServerSaver, ServerStore
 from ._wire import Json, id_of
 from .compat import server_runtime
 
@@ -49,7 +48,7 @@ class Backend:
         self.project, self.hawser, self.ttl, self.run_timeout = project, hawser, ttl, run_timeout
         self.records = Records(hawser)
         self.saver = ServerSaver(hawser.sync)
-        self.store = HawserStore(hawser.sync, **project.store)
+        self.store = ServerStore(hawser.sync, **project.store)
         self.draining = asyncio.Event()
         self.drained = asyncio.Event()
         """Set when the worker has stopped. The readers of streams then reconnect to another process."""

@@ -35,6 +35,8 @@ class _Server(uvicorn.Server):
 
 def listen(host: str, port: int, **options: Any) -> int:
     """Serve until SIGTERM or SIGINT, and return the exit code. ``options`` are those of ``create_app``."""
+    if not 0 <= port < 1 << 16:
+        raise Invalid(f"--port must be from 0 to 65535, not {port}")
     app = create_app(**options)
     if not (app.state.backend.project.auth or options.get("allow_unauthenticated") or is_loopback(host)):
         raise Invalid(

@@ -120,6 +120,7 @@ class Feed:
         if not self._wants("values"):
             return [end]
         values = with_interrupts(await final_values(self._call, self._thread, outcome), outcome)
+        await self._call.records.get("threads", self._thread["thread_id"], self._allowed)  # the id may have a new owner
         return [end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()), end]
 
     async def _chunks(self, position: str) -> AsyncGenerator[Json | None]:

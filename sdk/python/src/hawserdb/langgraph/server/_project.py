@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import importlib
+import importlib.util
 import inspect
 import json
 import os
@@ -76,7 +77,9 @@ class Project:
         """The default assistant of each graph, by the graph's name."""
         try:
             given = json.loads(file.read_bytes())
-        except (OSError, ValueError) as error:
+        except ValueError as error:
+            raise Invalid(f"{file} must be JSON, without comments or trailing commas: {error}") from None
+        except OSError as error:
             raise Invalid(f"cannot read {file}: {error}; pass the path of langgraph.json with --config") from None
         try:
             self._load(checked(given, FILE, required=["graphs"]))
@@ -104,13 +107,17 @@ class Project:
 
     def _prepare_process(self, config: Json) -> None:
         env = config.get("env", {})
-        for name, value in (dotenv.dotenv_values(self.folder / env) if isinstance(env, str) else env).items():
+        for name, value in (_read_env(self.folder / env) if isinstance(env, str) else env).items():
             if value is not None:
                 os.environ.setdefault(name, str(value))
         for dependency in (".", *config.get("dependencies", ())):
-            for folder in (self.folder / dependency, self.folder / dependency / "src"):
-                if folder.is_dir():
-                    _add_path(folder.resolve())
+            folder = (self.folder / dependency).resolve()
+            if folder != self.folder and (folder / "__init__.py").exists():
+                _add_path(folder.parent)
+                sys.path.append(str(folder))  # last, so that agent/agent.py does not hide its own package
+            for root in (folder, folder / "src"):
+                if root.is_dir():
+                    _add_path(root)
 
     def _add_graph(self, name: str, entry: Json) -> None:
         graph = self._import(entry["path"])
@@ -154,6 +161,16 @@ def _default_ttl(checkpointer: Json) -> Json | None:
     return checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")}) if "default_ttl" in ttl else None
 
 
+def _read_env(file: pathlib.Path) -> dict[str, str | None]:
+    """Return the variables in a file. The file may be missing, because deployments usually set the environment instead."""
+    try:
+        return dotenv.dotenv_values(file, encoding="utf-8-sig")
+    except UnicodeError:
+        raise Invalid(f"cannot decode {file}; save it as UTF-8") from None
+    except OSError as error:
+        raise Invalid(f"cannot read {file}: {error.strerror}") from None
+
+
 def _add_path(folder: pathlib.Path) -> None:
     if str(folder) not in sys.path:
         sys.path.insert(0, str(folder))
@@ -164,10 +181,19 @@ def _import_file(file: pathlib.Path) -> object:
     if not file.is_file():
         raise Invalid(f"{file} does not exist; paths in langgraph.json are relative to that file")
     outside_package = [folder for folder in file.parents if not (folder / "__init__.py").exists()]
-    root = next((folder for folder in outside_package if str(folder) in sys.path), outside_package[0])
-    _add_path(root)
-    name = ".".join(file.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
-    module = importlib.import_module(name)
-    if pathlib.Path(module.__file__ or "").resolve() != file:
-        raise Invalid(f"cannot import {file}, because another module has the name {name!r}; rename the file")
-    return module
+    for root in (*(folder for folder in outside_package if str(folder) in sys.path), outside_package[0], file.parent):
+        _add_path(root)
+        parts = file.relative_to(root).with_suffix("").parts
+        if not any("." in part for part in parts) and _is_found_in(root, parts[0]):
+            module = importlib.import_module(".".join(parts).removesuffix(".__init__"))
+            if pathlib.Path(module.__file__ or "").resolve() == file:
+                return module
+    raise Invalid(f"cannot import {file}, because its name contains a dot or belongs to another module; rename the file")
+
+
+def _is_found_in(root: pathlib.Path, name: str) -> bool:
+    """Report whether Python imports a top-level module or package from a folder."""
+    if not (spec := importlib.util.find_spec(name)):
+        return False
+    paths = spec.submodule_search_locations or ([spec.origin] if spec.origin and spec.has_location else [])
+    return any(pathlib.Path(path).resolve().parent == root for path in paths)

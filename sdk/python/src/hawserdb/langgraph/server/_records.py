@@ -26,7 +26,7 @@ from starlette.exceptions import HTTPException
 from ...aio import AsyncAgent, AsyncHawser
 from ...errors import Conflict, HawserError, NotFound
 from ._auth import ANY, Filter
-from ._wire import MAX_SCAN, Json, seconds_of, timestamp
+from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp
 
 T = TypeVar("T")
 PREFIX = "server"
@@ -55,7 +55,7 @@ def contains(value: Any, part: Any) -> bool:
         return isinstance(value, dict) and all(key in value and contains(value[key], item) for key, item in part.items())
     if isinstance(part, list):
         return isinstance(value, list) and all(any(contains(each, item) for each in value) for item in part)
-    return bool(value == part)
+    return is_equal(value, part)
 
 
 def _tags(metadata: Json) -> list[str]:

@@ -1,16 +1,26 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The server's checkpointer. This is the only module of the server that uses private parts of ``HawserSaver``."""
+"""The server's checkpointer and store. This is the only module of the server that uses private parts of the adapter."""
 
 from __future__ import annotations
 
 import datetime
+from collections.abc import Mapping, Sequence
+
+from langgraph.store.base import Op, PutOp, Result
 
 from ...agent import Owned
-from .._request import RESUMED_ID, Request
+from .._interrupts import ASKS, SERVED
+from .._request import RESUMED_ID, Request, is_storable
 from .._request import is_by_id as is_by_id
+from .._thread import CheckpointLog
+from .._vectors import Vector
+from ..place import Place
 from ..saver import HawserSaver
+from ..store import HawserStore
+from ._local import check_run
+from ._wire import Json
 
 # With this in ``configurable``, the input None continues the stored request: it passes no breakpoint, and reuses no answer.
 CONTINUE = {RESUMED_ID: None}
@@ -20,6 +30,23 @@ class ServerSaver(HawserSaver):
     """A saver whose crashed runs only the server continues."""
 
     _offers_takeover = False
+
+    def _log(self, place: Place) -> CheckpointLog:
+        log = super()._log(place)
+        log.is_served = True
+        return log
+
+    def adopt(self, own: Owned) -> None:
+        """Reserve the open question of another saver's thread for the server."""
+        if (version := own.show().version) and ASKS in version.labels:
+            own._save_encoded(own.load(as_=bytes), version.content_type, labels={**version.labels, SERVED: "true"})
+
+    def without_secrets(self, config: Json) -> Json:
+        """Return a run's config without the entries that checkpoints omit."""
+        return config | {
+            section: {key: value for key, value in config.get(section, {}).items() if is_storable(self.serde, key, value)}
+            for section in ("configurable", "metadata")
+        }
 
     def position(self, thread_id: str) -> tuple[str, str]:
         """Return the id of the run whose input the thread has last stored, and the newest checkpoint id, including subgraphs."""
@@ -45,3 +72,12 @@ class ServerSaver(HawserSaver):
                 agent.rollback(before.number)
             elif not self._logs[info.name].is_truncated():  # otherwise retention has removed the earlier state
                 agent.delete()
+
+
+class ServerStore(HawserStore):
+    """A store that rejects the writes of a run that this process has lost."""
+
+    def _batch(self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]) -> list[Result]:
+        if any(isinstance(op, PutOp) for op in ops):
+            check_run.get()()
+        return super()._batch(ops, vectors, queries)

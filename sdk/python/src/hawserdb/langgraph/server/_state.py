@@ -55,8 +55,8 @@ async def snapshot(
 
 
 def questions(state: StateSnapshot) -> list[Any]:
-    """Return the interrupts that wait for an answer. A snapshot also lists those of tasks that have finished since."""
-    return [each for task in state.tasks if not task.result for each in task.interrupts]
+    """Return the interrupts that wait for an answer. ``state`` must have been read without a checkpoint id."""
+    return list(state.interrupts)
 
 
 def status_of(state: StateSnapshot) -> str:

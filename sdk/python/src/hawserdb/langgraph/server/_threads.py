@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import time
 
@@ -40,6 +41,8 @@ async def _view(call: Call, thread: Json) -> Json:
 
 
 def _due(thread: Json) -> float:
+    if thread.get("is_deleted"):
+        return time.time() + RECHECK
     return time.time() + 60 * thread["ttl"]["ttl"] if thread["ttl"] else 0
 
 
@@ -63,6 +66,9 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
         if has_checkpoints:
             thread["status"] = status_of(await snapshot(backend, thread, None))
         if "thread_id" not in options or not (await records.find("threads", thread_id))[1]:
+            if thread["status"] == "interrupted" and has_checkpoints:
+                async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
+                    await asyncio.to_thread(backend.saver.adopt, own.sync)
             with contextlib.suppress(Conflict):
                 await _save_new(backend, thread)
                 return {**thread, "is_new": True}
@@ -136,15 +142,21 @@ async def count(call: Call) -> int:
 
 
 async def copy(call: Call) -> Json:
-    """Copy a thread with its checkpoints."""
+    """Copy a thread with its checkpoints. Until the copy is complete it counts as deleted, so a crash leaves nothing."""
     source, allowed = await call.thread()
     async with own_idle(call.backend, source["thread_id"], allowed):
         fields = {
-            **pick(source, ("graph_id", "config")),
+            **pick(source, ("graph_id", "assistant_id", "config")),
             "status": status_of(await snapshot(call.backend, source, call.caller.user)),
         }
-        thread = await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), **fields)
-        await call.backend.saver.acopy_thread(source["thread_id"], thread["thread_id"])
+        target = (await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), is_deleted=True, **fields))["thread_id"]
+        async with call.records.agent("work", target).claim(ttl=call.backend.ttl, timeout=OWN_TIMEOUT) as own:  # blocks _remove
+            agent, thread = await call.records.find("threads", target)
+            if not thread.pop("is_deleted", False):
+                raise HTTPException(503, "the copy has timed out; repeat the request")
+            await call.backend.saver.acopy_thread(source["thread_id"], target)
+            own.check()
+            await call.records.save(agent, thread, due=_due(thread))
     return await _view(call, thread)
 
 

@@ -117,6 +117,15 @@ def listed(value: Any) -> list[Any]:
     return value if isinstance(value, list) else [value]
 
 
+def is_equal(a: Any, b: Any) -> bool:
+    """Compare two JSON values. Unlike in Python, true differs from 1."""
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(is_equal(a[key], b[key]) for key in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(is_equal, a, b))
+    return isinstance(a, bool) == isinstance(b, bool) and bool(a == b)
+
+
 def selection(options: Json, names: Sequence[str]) -> Sequence[str]:
     """Return the fields that the option ``select`` names, by default all."""
     for name in options.get("select", ()):

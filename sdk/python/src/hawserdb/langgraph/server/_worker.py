@@ -18,14 +18,15 @@ from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
 from ...errors import Fenced, HawserError, OwnershipLost
 from . import _runs
 from ._backend import Backend
+from ._crashes import Excuses, count_failure, crash_message
 from ._events import END, START, EventWriter, Part
 from ._invoke import invoke
+from ._local import check_run
 from ._records import PREFIX, log, retried
 from ._state import OWN_TIMEOUT, questions, snapshot, status_of
 from ._tasks import background
 from ._wire import Json, pick, plain
 
-MAX_CRASHES = 3  # failed attempts at one checkpoint
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
 MAX_MESSAGE = 4000  # characters of an error
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
@@ -34,13 +35,15 @@ WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which co
 
 async def work(backend: Backend) -> None:
     """Execute runs until the process has drained."""
+    excuses = Excuses(backend.records)
 
     async def step(turn: AsyncServeTurn[Json]) -> None:
-        await Attempt(backend, turn).make()
+        await Attempt(backend, turn, excuses).make()
 
-    await backend.hawser.serve(
-        f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=GRACE
-    )
+    async with excuses.saving(backend.draining):
+        await backend.hawser.serve(
+            f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=GRACE
+        )
 
 
 def _delay(entry: Json) -> float:
@@ -60,11 +63,12 @@ class Attempt:
     _run: Json
     _own: AsyncOwned
 
-    def __init__(self, backend: Backend, turn: AsyncServeTurn[Json]) -> None:
-        self._backend, self._records, self._turn = backend, backend.records, turn
+    def __init__(self, backend: Backend, turn: AsyncServeTurn[Json], excuses: Excuses) -> None:
+        self._backend, self._records, self._turn, self._excuses = backend, backend.records, turn, excuses
         self._thread_id = turn.agent.name.rpartition("/")[2]
         self._continues = False  # whether an earlier attempt has stored the run's input
         self._is_idle = False  # whether the graph is known to have no work left
+        self._has_returned = False  # whether the call of the graph has returned
 
     @property
     def _entry(self) -> Json:
@@ -80,7 +84,8 @@ class Attempt:
             self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
             async with self._backend.saver.own(self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT) as self._own:
                 if await retried(self._begin, self._load):
-                    await self._execute()
+                    with self._excuses.watching(self._thread_id, self._entry):
+                        await self._execute()
         if self._thread["open"]:
             self._turn.sleep_for(max(min(map(_delay, self._thread["open"])), WATCH_DELAY * self._backend.draining.is_set()))
         else:
@@ -102,13 +107,14 @@ class Attempt:
         thread["attempt"] += 1
         if "attempt" in entry:
             run_id, checkpoint = await asyncio.to_thread(self._backend.saver.position, self._thread_id)
-            entry.update(crashes=entry["crashes"] + 1 if entry.get("checkpoint") == checkpoint else 1, checkpoint=checkpoint)
+            count_failure(entry, checkpoint)
             self._continues = run_id == run["run_id"]
         else:
-            entry.update(first_attempt=thread["attempt"], crashes=0, version=self._agent.head + 1)
+            entry.update(first_attempt=thread["attempt"], version=self._agent.head + 1)
         entry["attempt"] = thread["attempt"]
         if "cancel" not in entry:
-            thread.update(pick(run, ("graph_id", "assistant_id")), config=run["request"]["config"])
+            thread.update(pick(run, ("graph_id", "assistant_id")))
+            thread["config"] = self._backend.saver.without_secrets(run["request"]["config"])
         self._check()
         await self._records.save(self._agent, thread)
         return True
@@ -127,8 +133,9 @@ class Attempt:
         """Return the run's status and error, or None if another process must continue the run."""
         if "cancel" in self._entry:
             return {"status": "interrupted"}
-        if self._entry["crashes"] >= MAX_CRASHES:
-            return _failure("RunCrashed", f"{MAX_CRASHES} attempts have stopped at the same checkpoint; see the servers' logs")
+        if message := crash_message(self._entry):
+            return _failure("RunCrashed", message)
+        check_run.set(lambda: None if self._has_returned else self._check())  # a graph may leave tasks that update its memory
         timeout = self._backend.run_timeout
         async with (
             background(invoke(self._backend, self._run, events, continues=self._continues)) as graph,
@@ -141,7 +148,7 @@ class Attempt:
             cancellation.result()
             return {"status": "interrupted"}
         try:
-            self._is_idle = not graph.result()
+            self._is_idle, self._has_returned = not graph.result(), True
         except GraphDrained:
             return None
         except (Exception, asyncio.CancelledError) as error:

@@ -1,0 +1,109 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The LangGraph server with the operators' tools, and through outages of its cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import uuid
+
+import pytest
+from langgraph.graph import MessagesState, StateGraph
+from langgraph.types import interrupt
+from server_processes import Deployment, say, texts, turns
+from wait import until
+
+from hawserdb import HawserError
+from hawserdb.langgraph import HawserSaver
+from model.node import Node
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with contextlib.closing(Node(tmp_path_factory.mktemp("node"))) as node:
+        yield node
+
+
+@pytest.fixture(scope="module")
+def server(node, tmp_path_factory):
+    with Deployment(tmp_path_factory.mktemp("operations"), node) as deployment:
+        yield deployment.start()
+
+
+@pytest.fixture
+def thread(server):
+    return server.sdk.threads.create()["thread_id"]
+
+
+def waiting(server, thread):
+    return server.deployment.hawser.call("GET", "waiting", query={"prefix": f"langgraph/{thread}"}).json()["waiting"]
+
+
+@pytest.mark.parametrize("origin", ["run", "copy", "saver"])
+def test_server_trial_the_console_lists_a_question_and_refuses_its_answer(server, origin):
+    sdk, hawser, thread = server.sdk, server.deployment.hawser, str(uuid.uuid4())
+    if origin == "saver":
+        builder = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask")
+        builder.compile(HawserSaver(hawser)).invoke(say("hi"), {"configurable": {"thread_id": thread}})
+        sdk.threads.create(thread_id=thread, graph_id="approval")
+    else:
+        sdk.runs.wait(thread, "approval", input=say("hi"), if_not_exists="create")
+    if origin == "copy":
+        thread = sdk.threads.copy(thread)["thread_id"]
+    for question in ("first?", "second?"):
+        [found] = waiting(server, thread)
+        assert found["text"] == question
+        with pytest.raises(HawserError, match="LangGraph server"):
+            hawser.call("POST", f"answers/{found['agent']}", body=json.dumps({"version": found["number"], "answer": "no"}).encode())
+        values = sdk.runs.wait(thread, "approval", command={"resume": "yes"})
+    assert (values["answers"], waiting(server, thread)) == (["yes", "yes"], [])
+
+
+def test_server_trial_a_task_without_output_closes_its_question(server, thread):
+    first, second = server.sdk.runs.wait(thread, "pair", input=say("hi"))["__interrupt__"]
+    assert server.sdk.runs.wait(thread, "pair", command={"resume": {first["id"]: "yes"}})["__interrupt__"] == [second]
+    assert "__interrupt__" not in server.sdk.runs.wait(thread, "pair", command={"resume": "yes"})
+
+
+def test_server_trial_outages_during_a_long_node_are_no_crashes(node, server, thread):
+    hold = server.deployment.hold()
+    run = server.sdk.runs.create(thread, "chat", input=say(hold.text))["run_id"]
+    for _ in range(3):
+        hold.await_workers()
+        node.kill()
+        until((cancelled := server.deployment.folder / f"cancelled-{hold.text}").exists)
+        cancelled.unlink()
+        (server.deployment.folder / f"{hold.text}.{server.pid}").unlink()
+        node.restart()
+    hold.release()
+    assert texts(server.sdk.runs.join(thread, run)) == turns(hold.text)
+
+
+def test_server_trial_a_restore_continues_open_and_interrupted_runs(node, server, thread):
+    sdk, hold, asking = server.sdk, server.deployment.hold(), str(uuid.uuid4())
+    sdk.runs.wait(asking, "approval", input=say("hi"), if_not_exists="create")
+    runs = [sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in ("a", hold.text, "c")]
+    hold.await_workers()
+    archive = node.backup()
+    sdk.runs.wait(asking, "approval", command={"resume": "after the backup"})
+    hold.release()
+    sdk.runs.wait(thread, "nested", input=say("after the backup"))
+    node.restore(archive)
+    assert texts(list(sdk.runs.join_stream(thread, runs[-1]))[-1].data) == turns("a", hold.text, "c")
+    assert texts(list(sdk.runs.join_stream(thread, runs[0]))[-1].data) == turns("a")
+    assert asking in [each["thread_id"] for each in sdk.threads.search(status="interrupted")]
+    sdk.runs.wait(asking, "approval", command={"resume": "yes"})
+    assert sdk.runs.wait(asking, "approval", command={"resume": "no"})["answers"] == ["yes", "no"]
+
+
+def test_server_trial_operators_see_failed_threads_and_the_backlog(node, tmp_path):
+    with Deployment(tmp_path, node) as deployment:
+        server, hawser = deployment.start(), deployment.hawser
+        thread = server.sdk.threads.create()["thread_id"]
+        list(server.sdk.runs.stream(thread, "chat", input=say("fail")))
+        assert thread in node.cli("agent", "list", "server/threads", "--tag", "status:error", "--namespace", hawser.namespace)
+        server.sdk.runs.create(thread, "chat", input=say(deployment.hold().text))
+        server.kill()
+        until(lambda: [each["prefix"] for each in hawser.call("GET", "queues").json()["queues"] if each["due"]] == ["server/work"])
