@@ -72,6 +72,8 @@ class Run:
     is_cancelled: bool = False
 
     def key(self, limit: Limit) -> Key:
+        if limit == Limit():
+            return "", ""  # a run that was granted without a limit has no slot of a limit that a deploy adds
         return limit.shared or self.workflow["name"], self.tenant if limit.keyed else ""
 
     @property
