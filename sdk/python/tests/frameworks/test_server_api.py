@@ -103,7 +103,9 @@ def test_a_repeated_yes_is_refused(server, sdk, thread):
         409,
     ]
     sdk.runs.cancel(thread, sdk.runs.list(thread)[0]["run_id"], wait=True)
-    command(server, thread, "input.respond", interrupt_id=first["id"], response="yes").raise_for_status()
+    both = [{"interrupt_id": key, "response": "yes"} for key in (first["id"], "0" * 32)]
+    assert command(server, thread, "input.respond", responses=both, strict_resume=True).status_code == 409
+    command(server, thread, "input.respond", interrupt_id=first["id"], response="yes", strict_resume=True).raise_for_status()
     assert [event["data"]["payload"] for event in subscribe(server, thread) if event["method"] == "input.requested"] == ["second?"]
     assert command(server, thread, "input.respond", interrupt_id=first["id"], response="yes").status_code == 409
     assert sdk.runs.wait(thread, "approval", command={"resume": False})["answers"] == ["yes", False]

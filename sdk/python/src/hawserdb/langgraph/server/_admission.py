@@ -36,6 +36,7 @@ REPEATABLE: Fields = {  # the options that a cron also has
 CREATE: Fields = {
     **REPEATABLE,
     "command": dict,
+    "strict_resume": bool,
     "checkpoint": dict,
     "checkpoint_id": str,
     "if_not_exists": {"create", "reject"},
@@ -156,7 +157,8 @@ class Admission:
                 return []
             command["resume"] = request.pop("input")
         if command["resume"] and is_by_id(command["resume"]):
-            if not (ids := [key for key in ids if key in command["resume"]]):
+            ids = [key for key in ids if key in command["resume"]]
+            if len(ids) < (len(command["resume"]) if request.get("strict_resume") else 1):
                 raise HTTPException(409, "the interrupt is unknown or already has an answer; read the thread's state again")
         elif len(ids) > 1:
             raise HTTPException(422, "the thread has several interrupts, so command.resume must map their ids to answers")

@@ -16,7 +16,7 @@ from starlette.responses import Response
 from ._admission import COMMAND, CREATE, Admission
 from ._auth import Filter
 from ._backend import Call
-from ._events import END, SPAN, START, Event
+from ._events import END, END_NUMBER, SPAN, START, Event
 from ._feed import Feed, open_seq
 from ._response import SSE, OpenResponse, frame
 from ._saver import is_by_id
@@ -24,7 +24,7 @@ from ._wire import Fields, Json, checked, pick, unsupported
 
 SEND: Fields = {"id": int, "method": str, "params": dict}
 SUBSCRIBE: Fields = {"channels": [str], "namespaces": [[str]], "depth": range(1000), "since": range(2**53)}
-SHARED: Fields = pick(CREATE, ("config", "context", "metadata", "multitask_strategy"))
+SHARED: Fields = pick(CREATE, ("config", "context", "metadata", "multitask_strategy", "strict_resume"))
 RUN_START: Fields = {**SHARED, "assistant_id": str, "input": object, "multitaskStrategy": CREATE["multitask_strategy"]}
 ANSWER: Fields = {"interrupt_id": str, "namespace": [str], "response": object}  # the id alone identifies an interrupt
 RESPOND: Fields = {**SHARED, **ANSWER, **pick(COMMAND, ("update", "goto")), "responses": [dict]}
@@ -136,6 +136,9 @@ class _Translator:
         elif event.mode == END:
             yield from self._end(event)
         elif event.mode == "values":
+            if event.seq % SPAN == END_NUMBER - 1:  # the final state, in place of lost events
+                yield from self._retract(event._replace(seq=event.seq - 1))
+                self._partial = {}
             self._values[namespace], self._partial[namespace] = event.text, []
             yield event
         elif event.protocol == "thread":
@@ -159,6 +162,10 @@ class _Translator:
 
     def _end(self, event: Event) -> Iterator[Event]:
         outcome = json.loads(event.text)
+        if outcome["status"] != "success":  # otherwise a page would keep the partial messages below all later messages
+            retractions = list(self._retract(event._replace(seq=event.seq - 2)))
+            yield from retractions
+            yield from (each._replace(seq=event.seq - 1, text=self._values[tuple(each.namespace)]) for each in retractions)
         interrupts = outcome.get("interrupts", [])
         for i, each in enumerate(interrupts):  # JavaScript's client reads "payload", and Python's client reads "value"
             yield _derived(
