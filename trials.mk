@@ -98,6 +98,9 @@ streams: ## measure a first chunk, STREAMS (500) streams for ROUNDS (2) of DURAT
 	$(GO) test -count=1 -v -timeout 30m -run '^TestStreamCosts$$' ./cmd/hawser -args -streams.streams=$(or $(STREAMS),500) \
 		-streams.rounds=$(or $(ROUNDS),2) -streams.duration=$(or $(DURATION),10s) -streams.readers=$(or $(READERS),10000)
 
+frontends: build ## test the LangGraph server with both React hooks and agent-chat-ui (needs Node.js, Chromium and GitHub)
+	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash .ci/frontends '$(PYTHON_DIR)'
+
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
 	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js
