@@ -25,6 +25,7 @@ class Invariant(enum.Enum):
     RESTORES = 11
     COST = 12
     VERDICTS = 13
+    TURNS = 14
 
 
 class Violation(Exception):

@@ -120,12 +120,12 @@ class Application:
         options = {key: request[key] for key in ("context", "durability") if key in request}
         options |= {f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)}
         shows_updates = any(fault["at"] == "breakpoint" for fault in request.get("faults", []))
-        (self._stream if shows_updates else self.invoke)(self._input(request), config, control=self.control, **options)
+        (self._stream if shows_updates else self.invoke)(self.input_of(request), config, control=self.control, **options)
 
     def _answer(self, request: Part) -> None:
         """Answer a question as the console does, and resume the thread without the arguments of the request."""
         agent = self._saver.agent(request["thread"])
-        body = {"version": agent.show().head, "answer": self._input(request).resume}
+        body = {"version": agent.show().head, "answer": self.input_of(request).resume}
         self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
         with contextlib.closing(self._saver.answered()) as configs:
             config = next(each for each in configs if str(each["configurable"]["thread_id"]) == str(request["thread"]))
@@ -159,7 +159,8 @@ class Application:
             for update in self.graph.stream(*arguments, stream_mode="updates", **options):
                 show(update)
 
-    def _input(self, request: Part) -> Any:
+    def input_of(self, request: Part) -> Any:
+        """Return the input of the graph for a request."""
         if request["kind"] == "message":
             return {"messages": [HumanMessage(human_text(request))]}
         questions = self.graph.get_state(config_of(request)).interrupts if request["kind"] == "continue" else ()

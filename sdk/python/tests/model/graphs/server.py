@@ -34,12 +34,12 @@ SCAN = 0.2  # seconds between two calls of ``saver.unfinished``
 class Server:
     """A forked process. The world's lock guards ``inbox`` and the fields that the server's messages set."""
 
-    def __init__(self, name: str, folder: pathlib.Path) -> None:
+    def __init__(self, name: str, folder: pathlib.Path, serve: Callable[[Part], None] | None = None) -> None:
         self.name, self._log = name, folder / f"{name}.log"
         self.inbox: list[Part] = []
         self.outcomes: dict[int, Part] = {}  # of the requests that have ended, by number
         self.is_draining = self.is_killed = False
-        self._process = multiprocessing.get_context("fork").Process(target=_main, args=(self._log,))
+        self._process = multiprocessing.get_context("fork").Process(target=_main, args=(self._log, serve or _serve))
         self._process.start()
         self.pid = self._process.pid
 
@@ -70,7 +70,7 @@ def outcome_of(application: Application, request: Part) -> Part:
     return {"error": "", "is_refusal": False, "trace": ""}
 
 
-def _main(log: pathlib.Path) -> None:
+def _main(log: pathlib.Path, serve: Callable[[Part], None]) -> None:
     os.setpgid(0, 0)  # if the test is killed, the kernel sends SIGHUP to a paused process in an orphaned group
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     descriptor = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
@@ -80,7 +80,7 @@ def _main(log: pathlib.Path) -> None:
     faulthandler.enable()
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     try:
-        _serve(clients.send({"type": "next"}))
+        serve(clients.send({"type": "next"}))
     except BaseException:
         traceback.print_exc()
         os._exit(1)

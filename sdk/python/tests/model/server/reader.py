@@ -1,0 +1,115 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Follows a run in either protocol while processes fail, and checks what a page would show."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import http.client
+import json
+import socket
+import threading
+from collections.abc import Collection
+
+from model.graphs.application import View
+from model.graphs.grammar import Part
+from model.graphs.kit import SECRET
+from model.invariants import Invariant, Violation
+from model.server.deployment import JSON, Deployment
+
+SILENCE, RETRY = 15, 0.05  # seconds before a reader leaves a process without heartbeats, and before it reconnects
+CHANNELS = ["values", "messages", "lifecycle", "input"]
+STALE = 9999  # the world's response to a paused worker, which a model includes in its text
+
+
+def _text(message: Part) -> str:
+    content = message["content"]
+    return content if isinstance(content, str) else "".join(block.get("text", "") for block in content)
+
+
+class Reader(threading.Thread):
+    """A client that reconnects after its last event. ``since`` is None in the run protocol."""
+
+    def __init__(self, deployment: Deployment, thread: str, run_id: str, since: int | None) -> None:
+        super().__init__(daemon=True)
+        self._deployment, self._path, self._run_id = deployment, f"/threads/{thread}", run_id
+        self._subscribes, self._seq = since is not None, since or 0
+        self._events = collections.defaultdict[str, list](list)  # the data of the root graph's events, by their names
+        self._connection, self._has_ended = deployment.connection(), threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        while not self._has_ended.wait(RETRY):
+            self._connection = self._deployment.connection(SILENCE)
+            with contextlib.closing(self._connection), contextlib.suppress(OSError, http.client.HTTPException):
+                self._read()
+                return
+
+    def reconnect(self) -> None:
+        if connected := self._connection.sock:
+            with contextlib.suppress(OSError):
+                connected.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self._has_ended.set()
+        while self.is_alive():
+            self.reconnect()
+            self.join(RETRY)
+
+    def _read(self) -> None:
+        if self._subscribes:
+            body = json.dumps({"channels": CHANNELS, "since": self._seq})
+            self._connection.request("POST", f"{self._path}/stream/events", body, JSON)
+        else:
+            self._connection.request("GET", f"{self._path}/runs/{self._run_id}/stream", headers={"Last-Event-ID": self._seq})
+        response, rest = self._connection.getresponse(), b""
+        if response.status == http.HTTPStatus.SERVICE_UNAVAILABLE:
+            raise ConnectionError
+        while not self._has_ended.is_set() and (data := response.read1()):
+            *frames, rest = (rest + data).split(b"\n\n")
+            for frame in frames:
+                if not frame.startswith(b":"):
+                    self._add(dict(line.split(": ", 1) for line in frame.decode().splitlines()))
+
+    def _add(self, frame: Part) -> None:
+        self._seq, name, data = int(frame["id"]), frame["event"], json.loads(frame["data"])
+        if self._subscribes:
+            if self._run_id not in data["event_id"] or data["params"]["namespace"]:
+                return
+            data = data["params"]["data"]
+        self._events[name].append(data)
+        if name == "lifecycle" and data["event"] != "running":
+            self._has_ended.set()
+
+    def check(self, view: View, kinds: Collection[str], *, has_failed: bool) -> None:
+        """Compare the events of an ended run with its saved state. ``kinds`` are those of the graph's parts."""
+
+        def require(is_true: object, check: str, message: str) -> None:
+            if not is_true:
+                raise Violation(Invariant.STREAMS, check, f"{message}; the thread is {view}")
+
+        events, is_complete = self._events, not (view.next or view.questions or has_failed)
+        states = [values["messages"] for values in events["values"] if "messages" in values]
+        errors = events["error"] + [each for each in events["lifecycle"] if each["event"] == "failed"]
+        require(len(errors) == has_failed, "errors", f"the reader has the errors {errors}")
+        require(f"event {STALE}" not in str(events), "stale", "the reader has the text of a former worker")
+        require("pii" in kinds or SECRET not in str(events), "private", "the reader has the text of a private model")
+        if is_complete or not (has_failed or "parallel" in kinds):  # a state includes the finished tasks of an open step
+            shown = [f"{message['type']}: {_text(message)}" for state in states[-1:] for message in state]
+            require(shown == view.messages, "text", f"the reader shows {shown}")
+        if not self._subscribes:
+            tokens = collections.Counter((each["id"], _text(each)) for each, _ in events["messages"] if "Chunk" in each["type"])
+            repeated = [text for (_, text), count in tokens.items() if text and count > 1]
+            require(not repeated, "repeated", f"the reader has these tokens twice: {repeated}")
+            return
+        asked = sorted(str(each["value"]) for each in events["input.requested"])
+        require(has_failed or asked == view.questions, "questions", f"the reader has the questions {asked}")
+        if (is_complete or has_failed) and not {"draft", "flaky"}.intersection(
+            kinds
+        ):  # these parts discard answers even without a crash
+            # The React hook keeps a streamed message until one state contains it and a later state does not.
+            started = {each["id"] for each in events["messages"] if each["event"] == "message-start"}
+            left = started - {message["id"] for state in states for message in state}
+            require(not left, "partial", f"the reader keeps {len(left)} messages that were never saved")
