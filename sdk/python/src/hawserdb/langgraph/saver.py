@@ -103,7 +103,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     With ``stream``, the thread's output stream shows the thread's AI messages, and previews a model's text as it arrives.
     """
 
-    _offers_takeover = True
+    _is_served = False
 
     def __init__(
         self,
@@ -170,6 +170,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the checkpoint log of a place."""
         log = self._logs[place.agent(self.hawser, self._prefix)]
         log.place, log.root = place, self._log(Place(place.thread)) if place.ns else None
+        log.is_served = self._is_served
         return log
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
@@ -221,7 +222,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             self._monitor = monitor_of(self.hawser, self._ttl)
         log = self._log(place)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
-        run.is_offered = self._offers_takeover
+        run.is_offered = not self._is_served
         if self._stream:
             run.stream = GraphStream(run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES)))
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):

@@ -14,9 +14,7 @@ from ...agent import Owned
 from .._interrupts import ASKS, SERVED
 from .._request import RESUMED_ID, Request, is_storable
 from .._request import is_by_id as is_by_id
-from .._thread import CheckpointLog
 from .._vectors import Vector
-from ..place import Place
 from ..saver import HawserSaver
 from ..store import HawserStore
 from ._local import check_run
@@ -27,14 +25,9 @@ CONTINUE = {RESUMED_ID: None}
 
 
 class ServerSaver(HawserSaver):
-    """A saver whose crashed runs only the server continues."""
+    """A saver whose crashed runs and open questions only the server continues."""
 
-    _offers_takeover = False
-
-    def _log(self, place: Place) -> CheckpointLog:
-        log = super()._log(place)
-        log.is_served = True
-        return log
+    _is_served = True
 
     def adopt(self, own: Owned) -> None:
         """Reserve the open question of another saver's thread for the server."""
