@@ -200,6 +200,10 @@ class System:
         probe = [str(programs / "pg_isready"), "--quiet", "--host=127.0.0.1", f"--port={port}", "--username=postgres"]
         self._wait_for_server(lambda: subprocess.run(probe, check=False).returncode == 0, "PostgreSQL")
 
+    def wait_for_url(self, url: str) -> None:
+        """Wait until a URL responds. Raise RuntimeError if a server exits first."""
+        self._wait_for_server(lambda: _responds(url), url)
+
     def kill(self, process: subprocess.Popen[str]) -> None:
         """Kill a process of this system and its descendants."""
         if process.poll() is None:

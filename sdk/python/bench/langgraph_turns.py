@@ -61,10 +61,21 @@ def tools(state: MessagesState) -> Any:
     return {"messages": [ToolMessage(text(100), tool_call_id=request.tool_calls[0]["id"])]}
 
 
-def builder() -> Any:
+def builder(call_model: Any = model) -> Any:
     """Return the agent's graph before compilation."""
-    graph = StateGraph(MessagesState).add_node(model).add_node(tools).add_edge(START, "model").add_edge("tools", "model")
+    graph = StateGraph(MessagesState).add_node("model", call_model).add_node(tools)
+    graph.add_edge(START, "model").add_edge("tools", "model")
     return graph.add_conditional_edges("model", lambda state: "tools" if state["messages"][-1].tool_calls else END, ["tools", END])
+
+
+def earlier_messages(turns: int) -> list[Any]:
+    """Return the messages of a conversation, without running the graph."""
+    messages: list[Any] = []
+    for _ in range(turns):
+        messages.append(HumanMessage(text(20)))
+        for node in (model, tools, model):
+            messages += node({"messages": messages})["messages"]
+    return messages
 
 
 class Conversation:
@@ -112,11 +123,7 @@ class Conversation:
         """Start a new thread, whose first input contains the messages of ``earlier`` turns."""
         if way not in self._graphs:
             self._graphs[way] = builder().compile(checkpointer=self._loop.run_until_complete(self._open(way)))
-        self._way, self._thread, self._input = way, uuid.uuid4().hex, []
-        for _ in range(earlier):
-            self._input.append(HumanMessage(text(20)))
-            for node in (model, tools, model):
-                self._input += node({"messages": self._input})["messages"]
+        self._way, self._thread, self._input = way, uuid.uuid4().hex, earlier_messages(earlier)
 
     def talk(self, turns: int) -> None:
         """Run turns on the current thread."""
