@@ -63,8 +63,13 @@ bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; 
 		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
 
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
-bench-python: build ## compare the Python and TypeScript packages with PostgreSQL and DBOS, ROUNDS (3) times; ONLY=states selects
+bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects
 	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
+
+aegra-tests: build ## run Aegra's end-to-end tests against the LangGraph server; AEGRA_GIT names a copy of its repository
+	cd sdk/python && source ../../.ci/pythons && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" bench/requirements-aegra.txt tests/aegra/requirements.txt) && \
+	PYTHONPATH=src:bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" tests/aegra/run.py
 
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
