@@ -125,6 +125,9 @@ async def send(_: State):
 async def ask(_: State):
     first = interrupt("first?")
     crash_point("answer")
+    with contextlib.suppress(FileNotFoundError):
+        pathlib.Path(f"fail-{first}").unlink()
+        raise ValueError("the tool is broken")
     return {"answers": [first, interrupt("second?")]}
 
 
@@ -198,6 +201,10 @@ class Delegate(BaseChatModel):
         args = {"start": {"description": text, "subagent_type": "helper"}, "check": {"task_id": text}}.get(verb)
         calls = [{"name": f"{verb}_async_task", "args": args, "id": f"call-{len(messages)}"}] if args else []
         return ChatResult(generations=[ChatGeneration(message=AIMessage("ok", tool_calls=calls))])
+
+
+def factory(config):
+    return {"chat": chat}[config["configurable"]["kind"]]
 
 
 def deep():

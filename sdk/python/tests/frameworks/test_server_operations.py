@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The LangGraph server with the operators' tools, and through outages of its cluster."""
+"""The LangGraph server with the operators' tools, and after failures of its cluster or its graphs."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import uuid
 import pytest
 from langgraph.graph import MessagesState, StateGraph
 from langgraph.types import interrupt
+from langgraph_sdk.errors import ConflictError
 from server_processes import Deployment, say, texts, turns
 from wait import until
 
@@ -65,6 +66,29 @@ def test_server_trial_a_task_without_output_closes_its_question(server, thread):
     first, second = server.sdk.runs.wait(thread, "pair", input=say("hi"))["__interrupt__"]
     assert server.sdk.runs.wait(thread, "pair", command={"resume": {first["id"]: "yes"}})["__interrupt__"] == [second]
     assert "__interrupt__" not in server.sdk.runs.wait(thread, "pair", command={"resume": "yes"})
+
+
+def test_server_trial_a_malformed_message_leaves_its_thread_readable(server, thread):
+    server.sdk.runs.wait(thread, "chat", input=say("a"))
+    assert server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}}).status_code == 422
+    assert list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))[-1].event == "error"
+    assert texts(server.sdk.threads.get(thread)["values"]) == texts(server.sdk.threads.get_state(thread)["values"]) == turns("a")
+    assert texts(server.sdk.runs.wait(thread, "chat", input=say("c"))) == turns("a", "c")
+
+
+def test_server_trial_a_failing_factory_fails_no_search(server, thread):
+    assert list(server.sdk.runs.stream(thread, "factory", input=say("a")))[-1].event == "error"
+    assert [(each["status"], each["values"]) for each in server.sdk.threads.search(ids=[thread])] == [("error", None)]
+
+
+def test_server_trial_an_answer_counts_although_its_node_has_failed(server, thread):
+    server.sdk.runs.wait(thread, "approval", input=say("hi"))
+    (server.deployment.folder / "fail-yes").touch()
+    assert list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))[-1].event == "error"
+    with pytest.raises(ConflictError, match="without input"):
+        server.sdk.runs.create(thread, "approval", command={"resume": "no"})
+    assert server.sdk.runs.wait(thread, "approval")["__interrupt__"][0]["value"] == "second?"
+    assert server.sdk.runs.wait(thread, "approval", command={"resume": "later"})["answers"] == ["yes", "later"]
 
 
 def test_server_trial_outages_during_a_long_node_are_no_crashes(node, server, thread):

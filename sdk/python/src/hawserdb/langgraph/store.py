@@ -202,8 +202,12 @@ class HawserStore(BaseStore):
             else:
                 raise TypeError(f"unsupported store operation {type(op).__name__}")
         for name, (items, labels) in puts.items():
+            self._check_write()
             self._namespace_cache[name].write(items, labels)
         return results
+
+    def _check_write(self) -> None:
+        """Raise an error to prevent the save of items. The server's store overrides this method."""
 
     def _stored(self, op: PutOp, vectors: Mapping[str, Vector]) -> Stored | None:
         """Return the stored form of an item, or None for a deletion."""

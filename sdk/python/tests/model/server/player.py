@@ -159,6 +159,9 @@ class Player:
         view, event = self._view(self._reference), dict(event)
         if event["kind"] == "continue" and not (view.next or view.questions):
             return None
+        tasks = self._reference.graph.get_state(config_of({"thread": self._thread})).tasks
+        if event["kind"] == "continue" and any(task.error and task.interrupts for task in tasks):
+            return None  # LangGraph ignores a second answer to a node that has failed, and the server refuses it
         if event["kind"] == "regenerate":
             if not (origins := list(self._reference.origins({"thread": self._thread}))):
                 return None

@@ -152,8 +152,10 @@ class Admission:
             return []
         state = await snapshot(self._backend, {"graph_id": run["graph_id"], **thread}, run["user"], checkpoint)
         ids = list({each.id for each in (state.interrupts if checkpoint else questions(state))})
+        # A node that has failed keeps its answer, so LangGraph would ignore another answer to the same question.
+        used = {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(thread.get("answered", ()))
         if may_answer:
-            if not ids:
+            if used.issuperset(ids):
                 return []
             command["resume"] = request.pop("input")
         if command["resume"] and is_by_id(command["resume"]):
@@ -166,6 +168,8 @@ class Admission:
             command["resume"] = {ids[0]: command["resume"]}
         elif thread["open"] or not state.next:
             raise HTTPException(409, "the thread does not wait for an answer; read its state again")
+        if used.intersection(ids):
+            raise HTTPException(409, "the interrupt has an answer whose run has failed; retry it without input, or send new input")
         return ids or ["breakpoint"]
 
     async def _append(self, run: Json, entry: Json) -> None:

@@ -6,15 +6,11 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
-
-from langgraph.store.base import Op, PutOp, Result
 
 from ...agent import Owned
 from .._interrupts import ASKS, SERVED
 from .._request import RESUMED_ID, Request, is_storable
 from .._request import is_by_id as is_by_id
-from .._vectors import Vector
 from ..saver import HawserSaver
 from ..store import HawserStore
 from ._local import check_run
@@ -70,7 +66,5 @@ class ServerSaver(HawserSaver):
 class ServerStore(HawserStore):
     """A store that rejects the writes of a run that this process has lost."""
 
-    def _batch(self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]) -> list[Result]:
-        if any(isinstance(op, PutOp) for op in ops):
-            check_run.get()()
-        return super()._batch(ops, vectors, queries)
+    def _check_write(self) -> None:
+        check_run.get()()

@@ -9,10 +9,10 @@ import contextlib
 from collections.abc import AsyncIterator
 from typing import Any
 
-from langgraph.errors import InvalidUpdateError
 from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
+from ...errors import HawserError
 from ._auth import Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
@@ -48,15 +48,26 @@ async def snapshot(
     state = StateSnapshot({}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ())
     if config := _config(backend, thread, user, checkpoint or {}):
         async with backend.graph(config, "threads.read") as graph:
-            state = await graph.aget_state(config, subgraphs=subgraphs)
+            state = await _state_of(graph, config, subgraphs)
     if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
         raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
     return state
 
 
+async def _state_of(graph: Any, config: Json, subgraphs: bool) -> Any:
+    """Return a state. Omit its pending writes if a reducer rejects them, as after a run with a malformed message."""
+    try:
+        return await graph.aget_state(config, subgraphs=subgraphs)
+    except Exception as error:
+        if isinstance(error, HawserError) or not (saved := await graph.checkpointer.aget_tuple(config)):
+            raise
+    configurable = {**config["configurable"], "checkpoint_id": saved.checkpoint["id"]}
+    return await graph.aget_state({**config, "configurable": configurable}, subgraphs=subgraphs)
+
+
 def questions(state: StateSnapshot) -> list[Any]:
-    """Return the interrupts that wait for an answer. ``state`` must have been read without a checkpoint id."""
-    return list(state.interrupts)
+    """Return the interrupts that wait for an answer. The state at a checkpoint id also lists those of finished tasks."""
+    return [each for task in state.tasks if task.result is None for each in task.interrupts]
 
 
 def status_of(state: StateSnapshot) -> str:
@@ -140,7 +151,9 @@ async def update(call: Call) -> Json:
     async with own_idle(backend, thread["thread_id"], allowed), backend.graph(config, "threads.update") as graph:
         try:
             saved = checkpoint_of(await graph.aupdate_state(config, options.get("values"), options.get("as_node")))
-        except (InvalidUpdateError, ValueError) as error:
+        except HawserError:
+            raise
+        except Exception as error:  # reducers raise errors of any type
             raise HTTPException(422, f"the graph rejects the update: {error}") from None
         await retried(set_status)
     return {"checkpoint": saved, "configurable": saved}

@@ -11,12 +11,12 @@ import time
 
 from starlette.exceptions import HTTPException
 
-from ...errors import Conflict, Fenced, NotFound
+from ...errors import Conflict, Fenced, HawserError, NotFound
 from . import _records
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend, Call
 from ._project import STRATEGIES, checked_ttl
-from ._records import retried
+from ._records import log, retried
 from ._state import OWN_TIMEOUT, own_idle, snapshot, status_of
 from ._wire import IF_EXISTS, SORTED, Fields, Json, id_of, new_id, pick, plain, seconds_of, selection, timestamp
 
@@ -30,13 +30,19 @@ MAX_IDS = 1000
 RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
 
 
-async def _view(call: Call, thread: Json) -> Json:
+async def _view(call: Call, thread: Json, *, is_listed: bool = False) -> Json:
     names = selection(call.options, SHOWN)
     thread = {**thread, "values": None, "interrupts": {}}
     is_removed = "graph_id" in thread and thread["graph_id"] not in call.backend.project.graphs
     if ("values" in names or "interrupts" in names) and not is_removed:
-        state = await snapshot(call.backend, thread, call.caller.user)
-        thread.update(values=state.values, interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts})
+        try:
+            state = await snapshot(call.backend, thread, call.caller.user)
+        except Exception as error:  # one thread whose graph factory fails must not hide the others
+            if not is_listed or isinstance(error, HawserError):
+                raise
+            log.exception("thread %s is listed without its values", thread["thread_id"])
+        else:
+            thread.update(values=state.values, interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts})
     return pick(thread, names)
 
 
@@ -132,7 +138,7 @@ async def search(call: Call) -> list[Json]:
         found = iter(sorted(named, key=lambda thread: thread["updated_at"], reverse=True))
     else:
         found = call.records.scan("threads", allowed, options)
-    return [await _view(call, thread) for thread in await _records.page(found, options)]
+    return [await _view(call, thread, is_listed=True) for thread in await _records.page(found, options)]
 
 
 async def count(call: Call) -> int:
@@ -146,7 +152,7 @@ async def copy(call: Call) -> Json:
     source, allowed = await call.thread()
     async with own_idle(call.backend, source["thread_id"], allowed):
         fields = {
-            **pick(source, ("graph_id", "assistant_id", "config")),
+            **pick(source, ("graph_id", "assistant_id", "config", "answered")),
             "status": status_of(await snapshot(call.backend, source, call.caller.user)),
         }
         target = (await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), is_deleted=True, **fields))["thread_id"]

@@ -28,6 +28,7 @@ from ._tasks import background
 from ._wire import Json, pick, plain
 
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
+MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answered
 MAX_MESSAGE = 4000  # characters of an error
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
@@ -176,6 +177,10 @@ class Attempt:
         thread["status"] = "error" if "error" in result else "idle"
         if "error" not in result and not self._is_idle:
             await self._inspect(outcome)
+        if result["status"] == "success":
+            thread.pop("answered", None)
+        elif entry.get("cancel") != "rollback":
+            thread["answered"] = [*thread.get("answered", ()), *entry["answers"]][-MAX_ANSWERED:]
         outcome["checkpoint_id"] = self._backend.saver.newest(self._thread_id)
         thread["ended"] = [*thread["ended"], pick(entry, ("run_id", "position", "first_attempt", "attempt"))][-MAX_ENDED:]
         self._turn.check()
