@@ -35,6 +35,7 @@ from hawserdb import Hawser
 
 PROJECT = {"graphs": {"agent": f"{Path(__file__).resolve().with_name('_streaming_agent.py')}:graph"}}
 SETTLE = 0.2  # seconds in which a server finishes a turn's work after the response
+MAX_VERIFICATION = 7200  # seconds
 BATCH = 32  # idle threads per transaction
 
 
@@ -171,13 +172,29 @@ def add_idle_threads(server: Server, count: int) -> None:
             raise RuntimeError("the server does not list the copied threads")
 
 
+def compare_rest(servers: Sequence[Server], when: str) -> None:
+    """Print the CPU time of servers that get no requests."""
+    measure_idle_rates(servers, setting("IDLE_SECONDS", 120))
+    print_table(f"A second without requests, {when}", {each.name: {"CPU": 1000 * each.idle_rates["server"]} for each in servers})
+
+
+def await_verification(server: Server) -> None:
+    """Wait for the end of the node's first pass over all versions, which begins ten minutes after its start."""
+    deadline = time.monotonic() + MAX_VERIFICATION
+    while b"all stored versions were verified" not in (server.directory / "log").read_bytes():
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"the node has not verified its versions within {MAX_VERIFICATION} s; lower IDLE")
+        time.sleep(5)
+
+
 def compare_idle(count: int) -> None:
     """Compare a server that has idle threads with a server that has none: without requests, and during turns."""
     with hawser(f"{count} idle threads") as full, hawser("no idle threads") as empty:
         add_idle_threads(full, count)
         add_idle_threads(empty, 0)
-        measure_idle_rates([full, empty], setting("IDLE_SECONDS", 120))
-        print_table("A second without requests", {each.name: {"CPU": 1000 * each.idle_rates["server"]} for each in (full, empty)})
+        compare_rest([full, empty], "after the threads' creation")
+        await_verification(full)
+        compare_rest([full, empty], "after the node's daily verification")
         compare_turns([full, empty], 10, 0)
 
 
