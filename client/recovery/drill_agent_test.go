@@ -53,6 +53,12 @@ func drilled() error {
 	ctx, stop := signalContext()
 	defer stop()
 	cfg := agent.Config[work]{Name: name, TTL: drillTTL, Grace: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+	cfg.Check = func(w *work) error {
+		if w.N < 0 {
+			return fmt.Errorf("the number of steps is %d", w.N)
+		}
+		return nil
+	}
 	var begun, loops bool
 	return agent.Run(ctx, c, cfg, func(ctx context.Context, t *agent.Turn[work]) error {
 		n := t.State.N

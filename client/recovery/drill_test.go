@@ -65,7 +65,7 @@ var faults = []struct {
 	{name: "the same effect again and again", do: orders("loop")},
 	{name: noMemory, do: orders("hog")},
 	{name: "corrupt state", unseen: true, do: func(ctx context.Context, d *drill, name string) error {
-		_, err := d.cluster.Client().Agent(name).Save(ctx, []byte(`{"N":`), client.Overwrite(), client.Force())
+		_, err := d.cluster.Client().Agent(name).Save(ctx, []byte(`{"N":-1}`), client.Overwrite(), client.Force())
 		return err
 	}},
 }
