@@ -60,8 +60,6 @@ class Run:
         self.has_new_answer = False
         """Whether the run is the first one to receive an answer from the console."""
         self.is_takeover = takeover is not None
-        self.is_offered = True
-        """Whether the thread gets the lease label, with which ``resume`` finds it after a crash."""
         self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
         self._saves_command = False  # whether the run begins by saving the writes of a Command
         self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
@@ -206,7 +204,7 @@ class Run:
         self._has_begun = True
         log, agent = self._log, self._log.agent
         self._monitor.add(self)
-        if self._takeover or (self.is_offered and self._monitor.has_queues()):
+        if self._takeover or (not log.is_served and self._monitor.has_queues()):
             claim = agent.hold if isinstance(agent, Owned) and agent.hold.lease else None
             self._is_claimed = bool(claim and (self._takeover or not log.is_taken_over))
             self.hold = claim if self._is_claimed else self._monitor.lease()
@@ -218,7 +216,7 @@ class Run:
             if self._takeover and not self._takeover.has_begun:
                 self._resumed_at = log.newest
                 self._takeover.begin()
-            elif (self.hold or not self.is_offered) and self._origin and not self._saves_command:
+            elif (self.hold or log.is_served) and self._origin and not self._saves_command:
                 # A node may run before LangGraph saves anything.
                 is_newest = self._origin == log.newest
                 log.relabel(at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None)
@@ -307,7 +305,7 @@ class Run:
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
         labels = {STATUS: status}
         takeover = self._takeover
-        if error and not self.is_offered:  # a sync node can outlive its run, and must not save under the server's next claim
+        if error and self._log.is_served:  # a sync node can outlive its run, and must not save under the server's next claim
             self.is_superseded = True
         if status in (EXITED, DRAINED):
             resumes = takeover.resumes + (status == EXITED) if takeover and self._log.newest == self._resumed_at else 0

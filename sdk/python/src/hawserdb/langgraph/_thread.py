@@ -79,7 +79,7 @@ class CheckpointLog:
         self.root: CheckpointLog | None = None
         """For a subgraph, the log of its thread. The owner of a thread also owns its subgraphs."""
         self.is_served = False
-        """Whether the thread belongs to the LangGraph server."""
+        """Whether the thread belongs to the LangGraph server. It then gets no lease label, so ``resume`` ignores it."""
         self.newest = ""
         """The greatest checkpoint id, or "" for none."""
         self.last = ""

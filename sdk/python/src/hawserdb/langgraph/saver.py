@@ -222,7 +222,6 @@ class HawserSaver(BaseCheckpointSaver[str]):
             self._monitor = monitor_of(self.hawser, self._ttl)
         log = self._log(place)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
-        run.is_offered = not self._is_served
         if self._stream:
             run.stream = GraphStream(run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES)))
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):
