@@ -23,7 +23,7 @@ MAX_DELAY = 0.02  # seconds for which a save waits for the request before it
 class Saved:
     """The result of one save of a request. It can be read like the response to a single save."""
 
-    headers: Mapping[str, str]
+    _fields: Mapping[str, str]
     version: Any
 
     def json(self) -> Any:
@@ -67,7 +67,7 @@ class SaveBatcher:
                 self._finish(batch)
         result = save.result or {}
         if "version" in result:
-            return Saved({"Hawser-Seen": result["seen"]}, result["version"])
+            return Saved({"hawser-seen": result["seen"]}, result["version"])
         if result and result["problem"]["retry"] == "never":
             raise from_problem(result["problem"])
         try:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
 import json
 import math
@@ -17,7 +18,7 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
@@ -33,7 +34,7 @@ from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
 from .endpoint import Endpoint, receive, shut_down
 from .folder import Folder, Node
-from .http1 import Response, request_head
+from .http1 import Response, message_of, request_head
 from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
@@ -43,18 +44,25 @@ MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 _NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
 HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
-_PLAIN_QUERY = re.compile(r"[A-Za-z0-9_.~-]*")  # text that needs no escaping in a URL
+_UNGUARDED = contextlib.nullcontext()
+_PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a query parameter that needs no escaping
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
 
 
-@dataclass(frozen=True)
+@dataclass
 class Answer:
     """The response of a node."""
 
     status: int
-    headers: http.client.HTTPMessage
+    _lines: Sequence[str]
+    _fields: Mapping[str, str]  # the headers by their names in lower case; much cheaper to read than ``headers``
     body: bytes
     stream: Stream | None = None
+
+    @functools.cached_property
+    def headers(self) -> http.client.HTTPMessage:
+        """The headers."""
+        return message_of(self._lines)
 
     def json(self) -> Any:
         """Return the body as JSON."""
@@ -248,7 +256,7 @@ class Transport:
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
-                self.clock.observe_header(error.headers.get(TEST_CLOCK), sent_at)
+                self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
                 return error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 raise error
@@ -350,10 +358,12 @@ def query_string(query: Mapping[str, Any]) -> str:
     """Encode query parameters. urllib is slow, so it gets only the parts that need escaping."""
     fields = []
     for key, value in query.items():
-        if type(value) not in (str, int) or type(key) is not str or not _PLAIN_QUERY.fullmatch(key):
+        if type(value) not in (str, int) or type(key) is not str:
             fields.append(urlencode({key: value}, doseq=True))
         else:
-            fields.append(f"{key}={text if _PLAIN_QUERY.fullmatch(text := str(value)) else quote_plus(text)}")
+            fields.append(
+                text if _PLAIN_FIELD.fullmatch(text := f"{key}={value}") else f"{quote_plus(key)}={quote_plus(str(value))}"
+            )
     return "&".join(filter(None, fields))
 
 
@@ -395,7 +405,7 @@ class _Exchange:
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
             error.__cause__ = cause
             return error
-        self.cluster = answer.headers.get(_pin.HEADER)
+        self.cluster = answer._fields.get("cluster-id")
         if _is_result(answer):
             return answer
         self.delay = _delay_of(answer)
@@ -409,12 +419,12 @@ class _Exchange:
             self.sent = True
             if "Progress-Id" in headers:
                 self._transfer = Transfer(sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
-            with self._interrupt.attempt(sock) if self._interrupt else contextlib.nullcontext():
+            with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
                 is_sent = self._send(sock, head, body)
                 while not response.status:
                     response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
             if self._stream and response.status == 200:
-                return Answer(200, response.headers, b"", Stream(sock, response, self._stream))
+                return Answer(200, response.lines, response.fields, b"", Stream(sock, response, self._stream))
             while not response.is_complete:
                 response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
         except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
@@ -427,7 +437,7 @@ class _Exchange:
             self._endpoint.release(sock, self._generation)
         else:
             sock.close()
-        return Answer(response.status, response.headers, response.take())
+        return Answer(response.status, response.lines, response.fields, response.take())
 
     def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
         """Send a request, and report whether all of it was sent."""
@@ -460,15 +470,14 @@ def _is_result(answer: Answer) -> bool:
     """Report whether a response is a node's successful result, and not an error or a proxy's page."""
     if answer.status in (204, 304):
         return True
-    kind = answer.headers.get("Content-Type", "")
-    return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _CONTENT_TYPES)
+    return answer.status < 300 and ("hawser-seen" in answer._fields or answer._fields.get("content-type") in _CONTENT_TYPES)
 
 
 def _delay_of(answer: Answer) -> float:
     """Return the seconds that an error response asks the caller to wait."""
-    delay = delay_in({name.lower(): str(value) for name, value in answer.headers.items()}) or 0
+    delay = delay_in(answer._fields) or 0
     # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= MAX_BACKOFF else delay
+    return 0 if answer.status == 503 and "hawser-error" in answer._fields and delay <= MAX_BACKOFF else delay
 
 
 def _error_of(answer: Answer) -> HawserError:
@@ -479,7 +488,7 @@ def _error_of(answer: Answer) -> HawserError:
             return from_problem(problem)
     except ValueError:
         pass
-    code, _, rest = answer.headers.get("Hawser-Error", "").partition("; retry=")
+    code, _, rest = answer._fields.get("hawser-error", "").partition("; retry=")
     if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
     text = answer.body[:200].decode("utf-8", "replace")
