@@ -28,6 +28,7 @@ from .._base.monotonic import now
 from .._base.retry_after import delay_in
 from .._base.setting import variable
 from .._tasks.waits import Notifier, Wait, block, can_suspend
+from . import leader as _leader
 from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
@@ -44,6 +45,7 @@ MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 _NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
 HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
+_SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 _UNGUARDED = contextlib.nullcontext()
 _PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a query parameter that needs no escaping
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
@@ -136,7 +138,8 @@ class Transport:
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
         self._credentials = credentials
-        self._preferred = 0  # index of the endpoint that answered last
+        self._preferred = 0  # index of the usual endpoint, which changes when it fails
+        self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._closes = 0  # the number of calls of close
         self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
@@ -222,6 +225,10 @@ class Transport:
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
+        seeks_leader = (
+            write and len(self._endpoints) > 1 and path.startswith(_SAVES) and body is not None and not (is_transfer or wait)
+        )
+        leader = self._leader.index if seeks_leader else None  # gets one short attempt before the usual endpoint
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -241,6 +248,10 @@ class Transport:
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
+            is_shortcut = False
+            if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
+                index, limit, is_shortcut = leader, _leader.ATTEMPT, True
+            leader = None
             if write and sent:
                 all_headers["Hawser-Attempt"] = str(sent + 1)
             if is_transfer:
@@ -257,11 +268,14 @@ class Transport:
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
                 self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
+                if seeks_leader and self._leader.observe(index, exchange.role):
+                    self._search_leader(index, exchange.role, closes)
                 return error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 raise error
             sent += exchange.sent and error.retry == "same-id"
-            attempts += 1
+            attempts += not is_shortcut
+            self._leader.drop(index)
             if error.code == "wrong_cluster":
                 foreign.add(index)
             if error.code == "wrong_cluster" or isinstance(error.__cause__, ssl.SSLCertVerificationError):
@@ -270,7 +284,7 @@ class Transport:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
                 self._preferred = (index + 1) % len(self._endpoints)
-            if attempts % len(self._endpoints) == 0 or (error.retry == "backoff" and exchange.sent):
+            if (attempts % len(self._endpoints) == 0 and not is_shortcut) or (error.retry == "backoff" and exchange.sent):
                 sleep = pause * random.uniform(0.5, 1)  # noqa: S311
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
@@ -288,6 +302,25 @@ class Transport:
                 raise final
             if await _sleep(sleep, interrupt):
                 raise error
+
+    def _search_leader(self, follower: int, role: str, closes: int) -> None:
+        """Ask the other endpoints for their roles in the background, so that an unreachable node delays no call."""
+        wanted = role.replace("follower", "leader")  # a deposed leader reports an earlier term
+        probes = {index: _Exchange(one, _leader.PROBE_TIMEOUT) for index, one in enumerate(self._endpoints) if index != follower}
+
+        def search() -> None:
+            with contextlib.suppress(HawserError):  # an ordinary call reports unreadable credentials
+                headers = {**self._credentials.headers(), _pin.HEADER: self._pin.value}
+                for index, probe in probes.items():
+                    if closes != self._closes:
+                        return
+                    block(probe.run("HEAD", "/v1/openapi.json", None, headers, _leader.PROBE_TIMEOUT))
+                    if probe.role == wanted:
+                        self._leader.index = index
+                        return
+
+        with contextlib.suppress(RuntimeError):  # the process is exiting, or has reached its thread limit
+            threading.Thread(target=search, name="hawserdb leader", daemon=True).start()
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
         """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
@@ -389,6 +422,7 @@ class _Exchange:
         self._transfer: Transfer | None = None
         self.sent = False
         self.cluster: str | None = None  # the cluster that the response names
+        self.role = ""  # the role that a successful response reports
         self.delay = 0.0  # seconds that an error response asks the caller to wait
         self.duration = 0.0  # seconds during which the transfer of a state made progress
 
@@ -407,6 +441,7 @@ class _Exchange:
             return error
         self.cluster = answer._fields.get("cluster-id")
         if _is_result(answer):
+            self.role = answer._fields.get(_leader.HEADER, "")
             return answer
         self.delay = _delay_of(answer)
         return _error_of(answer)
