@@ -267,9 +267,7 @@ class Agent:
         query: Mapping[str, str] | None = None,
     ) -> Answer:
         """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
-        condition = self._condition()
-        if overwrite:
-            condition = self._latest()
+        condition = self._latest() if overwrite else self._condition()
         key = headers.get("Idempotency-Key") or os.urandom(16).hex()
         all_headers = {"Idempotency-Key": key, **headers, **condition, **self._fence(), **self._claim_headers}
         if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
