@@ -89,6 +89,12 @@ increments: ## measure the bytes of increments, their time with AGENTS (1000000)
 	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./cluster -args \
 		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
 
+restores: ## compare a node's CPU time for the restores of CLIENTS (16) with the last release, in ROUNDS (7) of DURATION (1s)
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	$(GO) test -count=1 -v -timeout 30m -run '^TestRestoreCosts$$' ./cmd/hawser -args -restores.previous="$$old/hawser" \
+		-restores.clients=$(or $(CLIENTS),16) -restores.rounds=$(or $(ROUNDS),7) -restores.duration=$(or $(DURATION),1s)
+
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \
 		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
