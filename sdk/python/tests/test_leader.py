@@ -17,7 +17,7 @@ from wait import until
 
 from hawserdb import AsyncHawser, Hawser, testing
 from hawserdb._transport import leader as _leader
-from hawserdb._transport.http import Transport
+from hawserdb._transport.http import Transport, _Exchange
 
 
 def role(url):
@@ -143,6 +143,24 @@ def test_avoids_a_failed_leader_until_the_next_search(relays, clock, fault):
         clock[0] += 10
         save(agent, 3)
         assert counts(relays) == [6, 0, 3]
+
+
+def test_the_attempt_at_a_hung_leader_shortens_the_next_attempt(relays, monkeypatch):
+    release, limits, run = threading.Event(), [], _Exchange.run
+
+    def recorded(exchange, *args):
+        if args[0] == "PUT" and agent.name in args[1]:
+            limits.append(exchange._limit)
+        return run(exchange, *args)
+
+    with new_agent(urls_of(relays)) as agent:
+        save(agent, 1)
+        relays[2].on_request = lambda: release.wait(60)
+        monkeypatch.setattr(_leader, "ATTEMPT", 0.5)
+        monkeypatch.setattr(_Exchange, "run", recorded)
+        save(agent, 2)
+        release.set()
+    assert limits == pytest.approx([0.5, 59.5, 60], abs=0.01)
 
 
 def test_does_not_alternate_between_load_balancers(relays):

@@ -139,6 +139,8 @@ export class Transport {
     const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
     // The leader gets one short attempt, with the number 0, before the usual node.
     const leader = seeksLeader && hasTime && this.#leader.index !== this.#best ? this.#leader.index : undefined;
+    let spent = 0; // the ms of that attempt, which shorten the next attempt so that failover takes no longer
+    const start = performance.now();
     let sent = 0;
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
@@ -166,7 +168,7 @@ export class Transport {
       if (attempt === 0) limit = leaderAttempt;
       else if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
-        limit = Math.min(limit, first * 2 ** round + extra);
+        limit = Math.min(limit, first * 2 ** round + extra - spent);
       }
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
@@ -198,6 +200,7 @@ export class Transport {
       if (answer) return answer;
       if (error.retry === "never") throw error;
       this.#leader.drop(place);
+      spent = attempt === 0 ? Math.min(performance.now() - start, limit) : 0;
       if (reached && error.retry === "same-id") sent++;
       if (error.code === "wrong_cluster") {
         foreign.add(place);

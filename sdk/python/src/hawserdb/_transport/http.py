@@ -229,6 +229,7 @@ class Transport:
             write and len(self._endpoints) > 1 and path.startswith(_SAVES) and body is not None and not (is_transfer or wait)
         )
         leader = self._leader.index if seeks_leader else None  # gets one short attempt before the usual endpoint
+        spent = 0.0  # the seconds of that attempt, which shorten the next attempt so that failover takes no longer
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -247,7 +248,7 @@ class Transport:
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
-                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
+                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent)
             is_shortcut = False
             if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
                 index, limit, is_shortcut = leader, _leader.ATTEMPT, True
@@ -275,6 +276,7 @@ class Transport:
                 raise error
             sent += exchange.sent and error.retry == "same-id"
             attempts += not is_shortcut
+            spent = min(now() - sent_at, limit) if is_shortcut else 0
             self._leader.drop(index)
             if error.code == "wrong_cluster":
                 foreign.add(index)
