@@ -17,6 +17,7 @@ from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from ._run import Run
+from ._thread import HeldWrites
 from .compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
 from .place import Place
 from .record import Record
@@ -34,6 +35,10 @@ class Scope:
         self.run, self.place = run, place
         self._is_unapproved: bool = bool(parent and parent._is_unapproved)  # whether the request has saved the first checkpoint
         self.progress = Progress(loop)
+        self.newest = ""
+        """The id of the last checkpoint that this call has passed to the saver."""
+        self.held: HeldWrites | None = None
+        """The writes that wait for the next checkpoint."""
         loop.configure(SCOPE, self)
 
     def labels(self, metadata: CheckpointMetadata) -> dict[str, str]:
