@@ -23,7 +23,7 @@ from langgraph.types import Command, Send, interrupt
 from test_durable_releases import release, released_package  # noqa: F401  # fixtures
 
 from hawserdb import Fenced, Hawser
-from hawserdb.langgraph import HawserSaver, _thread
+from hawserdb.langgraph import HawserSaver, _scope, _thread
 
 THREAD, INPUT = at("t"), {"log": []}
 RESULTS = [[], [{"log": ["b"]}], [{"log": ["a"]}], [INPUT]]  # of the tasks in the history of a line
@@ -33,29 +33,13 @@ class State(TypedDict):
     log: Annotated[list, operator.add]
 
 
-class OrderedSaver(HawserSaver):
-    """Receives a step's first writes before the next checkpoint. On a busy machine, LangGraph's threads can swap them."""
-
-    def __init__(self, hawser, prefix):
-        super().__init__(hawser, prefix=prefix)
-        self.written = set()
-
-    def _enqueue_writes(self, config, *args):
-        queued = super()._enqueue_writes(config, *args)
-        self.written.add(config["configurable"]["checkpoint_id"])
-        return queued
-
-    def put(self, config, checkpoint, metadata, new_versions):
-        until(lambda: metadata["source"] != "loop" or config["configurable"]["checkpoint_id"] in self.written)
-        return super().put(config, checkpoint, metadata, new_versions)
-
-
 @pytest.fixture
 def saver(hawser, monkeypatch):
     """A saver in which a change waits for its counterpart for longer than a test takes."""
     for name in ("BATCH_WAIT", "INPUT_WAIT", "CARRY_WAIT"):
         monkeypatch.setattr(_thread, name, 600)
-    return OrderedSaver(hawser, uuid.uuid4().hex)
+    monkeypatch.setattr(_scope, "WRITES_WAIT", 600)
+    return HawserSaver(hawser, prefix=uuid.uuid4().hex)
 
 
 def other(saver):
@@ -91,6 +75,22 @@ def test_a_step_needs_one_save_and_keeps_its_result(saver, way):
     assert saver.agent("t").show().head == len(RESULTS)
     saver.copy_thread("t", "copy")
     assert results(saver) == results(other(saver)) == results(saver, at("copy")) == RESULTS
+
+
+def test_a_checkpoint_waits_for_the_writes_that_it_has_overtaken(saver):
+    parents = set()
+
+    class Swapping(HawserSaver):
+        def put(self, config, *args):
+            parents.add(config["configurable"].get("checkpoint_id"))
+            return super().put(config, *args)
+
+        def put_writes(self, config, writes, task_id, task_path=""):
+            until(lambda: START in task_path or config["configurable"]["checkpoint_id"] in parents)
+            super().put_writes(config, writes, task_id, task_path)
+
+    line(Swapping(saver.hawser, prefix=saver._prefix)).invoke(INPUT, THREAD, durability="sync")
+    assert saver.agent("t").show().head == len(RESULTS)
 
 
 def test_an_update_of_an_old_checkpoint_keeps_its_result(saver):
@@ -185,7 +185,7 @@ def finish_then(saver, shape, first, second):
 
 def crash(url, prefix, shape):
     """Die as soon as the first task's result is stored. Only an unread stream may need the end of the wait for that."""
-    saver = OrderedSaver(Hawser(url), prefix)
+    saver = HawserSaver(Hawser(url), prefix=prefix)
 
     def die(_):
         until(lambda: "finished" in str([each.pending_writes for each in other(saver).list(THREAD)]))
@@ -195,7 +195,7 @@ def crash(url, prefix, shape):
     if shape == "unread":
         for update in graph.stream(INPUT, THREAD, durability="sync", stream_mode=["updates", "messages"]):
             die(update)
-    _thread.CARRY_WAIT = 600
+    _thread.CARRY_WAIT = _scope.WRITES_WAIT = 600
     graph.invoke(INPUT, THREAD, durability="sync")
 
 

@@ -268,6 +268,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
     ) -> RunnableConfig:
         """Save a checkpoint that follows the one in the config, and return a config that names it."""
+        if metadata.get("source") == "loop" and (scope := scope_of(config)):
+            scope.wait_for_writes(get_checkpoint_id(config))
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         log.wait(change)
         if reconcile := self._reconciliation(log, config, checkpoint["id"]):
@@ -431,6 +433,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             scope.held = HeldWrites(change, serialize)
         else:
             log.enqueue(change)
+        if scope:
+            scope.on_writes(id)
         return log, change
 
     def list(
