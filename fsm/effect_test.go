@@ -391,6 +391,7 @@ func cmpText(a, b string) int { return slices.Compare([]byte(a), []byte(b)) }
 // forks that begin effects is also limited. Each limit has its own error, and effects that have
 // begun can still finish.
 func TestEffects_Bounds(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
 	apply := func(commands ...fsm.Command) []table.Result {

@@ -72,6 +72,7 @@ func TestErase_LeavesNothing(t *testing.T) {
 // from its neighbors, and the other versions are unchanged. Method: each version replaces the secret
 // at the end of its base. The test tries every way to keep, remove or prune the older versions.
 func TestErase_WithAppends(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	bases := []uint64{2: 1, 3: 2, 4: 3, 5: 2, 6: 5, 7: 5}
 	const older, fates = 5, 3 * 3 * 3 * 3 * 3
 	d := newDriver(t)

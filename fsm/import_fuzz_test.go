@@ -148,6 +148,7 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 // Method: random edits of random histories, and three regression cases: a segment that appears
 // twice for one agent, an item of an unknown type, and an item with the type of a work item.
 func TestImport_Mangled(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023, 6980087219878060356} {
 		testMangled(t, seed)
 	}

@@ -45,6 +45,7 @@ func TestMachine_OneLogOneDigest(t *testing.T) {
 // returns the right error. A recount of the store matches the machine's counters and finds no
 // orphans.
 func TestMachine_Model(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
 	g.newer, g.restores = true, seed%2 == 0

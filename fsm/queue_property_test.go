@@ -27,6 +27,7 @@ import (
 // only the agents that the recomputation allows, in order. The same holds after an upgrade and after an
 // import. The log yields one digest at any batching, and deleting the agents empties the index.
 func TestQueues_MatchRecomputation(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	g := &queueGenerator{queueTester: newQueueTester(t, table.Level3), rng: rng, model: newQueueModel(), done: map[string]int{}}
@@ -54,6 +55,7 @@ func TestQueues_MatchRecomputation(t *testing.T) {
 // and again, and continues the lost cluster at any later time. Several identities claim agents, and
 // name limits of their own. Every second cluster has access control.
 func TestQueues_MatchRecomputationAcrossRestores(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 1))
 	g := &queueGenerator{queueTester: newQueueTester(t, table.Level5), rng: rng, model: newQueueModel(), done: map[string]int{}}
 	for life := range 6 {

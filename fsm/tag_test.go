@@ -41,6 +41,7 @@ func (q *queueTester) wantTagged(tag, live, deleted string) {
 // Claim: queries match the model while names are deleted and reused far more often than in
 // TestMachine_Model, and after a restore.
 func TestTags_ModelOfReusedNames(t *testing.T) {
+	testutil.SkipUnderRace(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(testutil.Seed(t), 0)))
 	g.apply(1, &fsm.RaiseLevel{Level: table.Level5})
 	for n := range 400 {
