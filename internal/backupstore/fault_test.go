@@ -14,6 +14,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -217,7 +218,10 @@ func TestPurge_FaultAtEveryRequest(t *testing.T) {
 					put(t, dir, secrets, true, "b", "c")
 				}
 				requests = 0
+				var mu sync.Mutex // the verification of an archive reads in parallel
 				p := &flaky{Directory: dir, fault: func(_ int64, n int) (int, error) {
+					mu.Lock()
+					defer mu.Unlock()
 					if requests++; requests == failing {
 						return n / 2, readFaults[failing%len(readFaults)]
 					}
