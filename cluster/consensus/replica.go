@@ -77,6 +77,7 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	r.failStop.running.Store(true)
 	r.trans = newTransport(cfg, r.failStop, (*inbound)(r))
+	r.logs.onOwnCommands = r.replicateEarly
 	if err := r.startRaft(); err != nil {
 		return nil, errors.Join(err, r.trans.stop(), r.closeStores())
 	}

@@ -238,7 +238,7 @@ func (v noting) Verify(id hawser.AgentID, from, to uint64, yield func(history.Ve
 	return v.View.Verify(id, from, to, yield)
 }
 
-// Claim: the scrubber verifies new keyframes and deltas without reading their version records. It
+// Claim: the scrubber skips new keyframes, and verifies deltas without their version records. It
 // still suspects a version whose content was altered on disk, whose hash was wrong when it was
 // saved, or whose base was altered.
 func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
@@ -275,8 +275,8 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(read)); !slices.Equal(got, []string{"altered", "altered-base", "lie"}) {
 		t.Errorf("the records of %v were read", got)
 	}
-	if got := s.Stats(); got.Verified != 1+5+2 || got.Suspects != 3 {
-		t.Errorf("%+v, want 8 verified and 3 suspects", got)
+	if got := s.Stats(); got.Verified != 4+1 || got.Suspects != 3 {
+		t.Errorf("%+v, want 5 verified and 3 suspects", got)
 	}
 }
 

@@ -43,7 +43,9 @@ class Relay:
         self.delay = 0.0  # seconds for each request
         self.on_request: Callable[[], object] = lambda: None  # called before each request is forwarded
         self.lost = 0  # the number of dropped responses
-        relay, target = self, urlsplit(node).netloc
+        self.target = urlsplit(node).netloc
+        self.hidden = ""  # a response header to remove
+        relay = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -66,9 +68,9 @@ class Relay:
                     return self.answer(200, {"Content-Type": "text/event-stream"}, b"")
                 if isinstance(fault, bytes):
                     return self.answer(429, {"Content-Type": "application/problem+json"}, fault)
-                node = http.client.HTTPConnection(target, timeout=60)
+                node = http.client.HTTPConnection(relay.target, timeout=60)
                 try:
-                    node.request(self.command, self.path, body, {**dict(self.headers.items()), "Host": target})
+                    node.request(self.command, self.path, body, {**dict(self.headers.items()), "Host": relay.target})
                     answer = node.getresponse()
                     data = answer.read()
                 finally:
@@ -77,6 +79,7 @@ class Relay:
                     relay.lost += 1
                     self.close_connection = True
                     return None
+                del answer.headers[relay.hidden]
                 return self.answer(answer.status, dict(answer.headers.items()), data)
 
             def is_abandoned(self) -> bool:
