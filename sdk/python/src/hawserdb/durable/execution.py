@@ -296,7 +296,7 @@ class Execution:
             log.warning(
                 "run %r leaves its worker and stops a task that waits outside of steps; move that wait into a step", self.id
             )
-        elif waits and idle < self.stay.to_save_replays(self.replay.shared.count, has_children=has_children):
+        elif waits and idle < self.stay.to_save_replays(self.replay.shared.count + self.streamed, has_children=has_children):
             self.stay.park(is_parked=has_children)
             return not self._must_give_way()
         return False
