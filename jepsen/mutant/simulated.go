@@ -23,6 +23,8 @@ func Simulated() []Mutant {
 			Name: "leader-counted-early", Defect: "the leader counts its own copy of an entry before its fsync",
 			By:   []string{Ended, "versions", "linearizable"},
 			File: "cluster/consensus/logstore.go", Change: []string{
+				// A read that misses the cache waits for the write. Otherwise the leader would stop without any fault.
+				"\ts.reads.RLock()\n", "s.written()\n\ts.reads.RLock()\n",
 				"\tvar copies []raft.Log\n", "\tvar copies []raft.Log\ns.written()\n",
 				"s.onOwnCommands(pointers)\n", "s.onOwnCommands(pointers)\ns.writeLater(pointers)\nreturn nil\n",
 				"// endOf returns", `var unwritten sync.Map
