@@ -163,16 +163,19 @@ func (s *Scrubber) queueVersions(command *fsm.Result, now time.Time) {
 		switch {
 		case r.Version.Agent != e.Name || r.Version.Number != e.Number || r.Place == (table.Place{}):
 			s.queue.add(e.Name, e.Number, now)
-		case !isSavedKeyframe(r) || s.queue.has(e.Name): // a task covers consecutive versions
+		case !isVerifiedKeyframe(r) || s.queue.has(e.Name): // a task covers consecutive versions
 			s.queue.addShort(e.Name, e.Number, shortOf(r), now)
 		}
 	}
 }
 
-// isSavedKeyframe reports whether the version that r created is a whole state from a save. The node
-// that received the save has checked its hash, and the log's checksums have covered it since.
-func isSavedKeyframe(r *fsm.Result) bool {
-	return r.Chain.Deltas == 0 && r.Version.Origin == (hawser.VersionRef{})
+// isVerifiedKeyframe reports whether the version that r created is an inline keyframe from a save. The
+// node that received the save has checked its hash, and the log's checksums have covered it since.
+//
+// A keyframe in parts does not qualify. Its hash was checked on the bytes of the last attempt, but the
+// stored parts may come from an earlier attempt, and the state machine compares only their CRCs.
+func isVerifiedKeyframe(r *fsm.Result) bool {
+	return r.Chain.Deltas == 0 && r.Version.Origin == (hawser.VersionRef{}) && r.Version.StoredSize <= record.MaxInline
 }
 
 // shortOf returns the location and hash of a version that the command with result r created, so
