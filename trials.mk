@@ -104,7 +104,7 @@ clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes ha
 
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
 	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \
-		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),1)
+		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),2)
 
 cluster-costs: ## compare three idle nodes with one, and voted transactions with saves, in ROUNDS (3) of DURATION (4s)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./cmd/hawser -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)
