@@ -87,7 +87,7 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
 		idleDelay: c.Timeouts.Lease / idleDelayShare, heartbeatDelay: c.Timeouts.Lease / heartbeatDelayShare,
-		failStop: l, logger: c.Logger, receiver: r,
+		failStop: l, logger: c.Logger, receiver: r, ownRequests: requestGroup{idle: make(chan func())},
 		offerTimeout: defaultOfferTimeout, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
 	}
 	t.wg.Go(t.dispatch)

@@ -19,22 +19,36 @@ func (t *transport) requestAfter(previous entryID, committed uint64) raft.Append
 }
 
 // requestGroup runs the requests that the transport sends without raft. Raft's goroutines start them,
-// and may still do so while the transport stops. The zero value is ready to use.
+// and may still do so while the transport stops.
+//
+// The group reuses its goroutines, because a new one must grow its stack for the encoder and for TLS.
+// It has as many as there have been concurrent requests, which is about two per peer.
 type requestGroup struct {
-	tasks sync.WaitGroup
+	workers sync.WaitGroup
+	// idle is unbuffered, and passes a request to a worker that waits for one.
+	idle chan func()
 
 	mu        sync.Mutex
 	isStopped bool // guarded by mu
 }
 
-// start calls send on a new goroutine. It returns false instead if the group has stopped.
+// start calls send on another goroutine. It returns false instead if the group has stopped.
 func (g *requestGroup) start(send func()) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.isStopped {
-		g.tasks.Go(send)
+	if g.isStopped {
+		return false
 	}
-	return !g.isStopped
+	select {
+	case g.idle <- send:
+	default:
+		g.workers.Go(func() {
+			for ; send != nil; send = <-g.idle {
+				send()
+			}
+		})
+	}
+	return true
 }
 
 // stop waits for the requests in flight. The transport's connections must be closed first.
@@ -42,5 +56,6 @@ func (g *requestGroup) stop() {
 	g.mu.Lock()
 	g.isStopped = true
 	g.mu.Unlock()
-	g.tasks.Wait()
+	close(g.idle)
+	g.workers.Wait()
 }
