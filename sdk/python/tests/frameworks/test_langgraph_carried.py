@@ -23,7 +23,7 @@ from langgraph.types import Command, Send, interrupt
 from test_durable_releases import release, released_package  # noqa: F401  # fixtures
 
 from hawserdb import Fenced, Hawser
-from hawserdb.langgraph import HawserSaver, _scope, _thread
+from hawserdb.langgraph import HawserSaver, _run, _scope, _thread
 
 THREAD, INPUT = at("t"), {"log": []}
 RESULTS = [[], [{"log": ["b"]}], [{"log": ["a"]}], [INPUT]]  # of the tasks in the history of a line
@@ -35,11 +35,15 @@ class State(TypedDict):
 
 @pytest.fixture
 def saver(hawser, monkeypatch):
-    """A saver in which a change waits for its counterpart for longer than a test takes."""
+    """A saver in which a change waits for its counterpart for longer than a test takes.
+
+    Its lease never expires, and its streams never count as abandoned. On a busy machine, either would add a version.
+    """
     for name in ("BATCH_WAIT", "INPUT_WAIT", "CARRY_WAIT"):
         monkeypatch.setattr(_thread, name, 600)
     monkeypatch.setattr(_scope, "WRITES_WAIT", 600)
-    return HawserSaver(hawser, prefix=uuid.uuid4().hex)
+    monkeypatch.setattr(_run, "IDLE_POLLS", 1200)
+    return HawserSaver(hawser, prefix=uuid.uuid4().hex, ttl=600)
 
 
 def other(saver):
@@ -89,8 +93,15 @@ def test_a_checkpoint_waits_for_the_writes_that_it_has_overtaken(saver):
             until(lambda: START in task_path or config["configurable"]["checkpoint_id"] in parents)
             super().put_writes(config, writes, task_id, task_path)
 
-    line(Swapping(saver.hawser, prefix=saver._prefix)).invoke(INPUT, THREAD, durability="sync")
+    line(Swapping(saver.hawser, prefix=saver._prefix, ttl=600)).invoke(INPUT, THREAD, durability="sync")
     assert saver.agent("t").show().head == len(RESULTS)
+
+
+def test_the_reader_of_a_stream_finds_held_writes_in_the_state(saver):
+    graph = line(saver)
+    for (node,) in graph.stream(INPUT, THREAD, durability="sync"):
+        until(lambda node=node: node in graph.get_state(THREAD).values["log"])
+    assert results(other(saver)) == RESULTS
 
 
 def test_an_update_of_an_old_checkpoint_keeps_its_result(saver):

@@ -406,6 +406,9 @@ class CheckpointLog:
     def read(self, id: str | None) -> Record | None:  # noqa: A002
         """Return the current record of a checkpoint, by default of the newest checkpoint."""
         with self._lock:
+            # The reader of a stream can get a task's update, and read or edit the state, while the task's writes are held.
+            if any(change.is_held and change.id == self.newest for change in self._changes.copy()):
+                self._save_queued(self.newest)
             self.refresh()
             if id and id != self.newest:  # the record may have been removed, which creates no version
                 self._records.pop(id, None)
