@@ -43,9 +43,8 @@ class Relay:
         self.delay = 0.0  # seconds for each request
         self.on_request: Callable[[], object] = lambda: None  # called before each request is forwarded
         self.lost = 0  # the number of dropped responses
-        self.target = urlsplit(node).netloc
-        self.hidden = ""  # a response header to remove
-        relay = self
+        self.role: str | None = None  # replaces the node's Raft-Role; "" removes it
+        relay, target = self, urlsplit(node).netloc
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -68,9 +67,9 @@ class Relay:
                     return self.answer(200, {"Content-Type": "text/event-stream"}, b"")
                 if isinstance(fault, bytes):
                     return self.answer(429, {"Content-Type": "application/problem+json"}, fault)
-                node = http.client.HTTPConnection(relay.target, timeout=60)
+                node = http.client.HTTPConnection(target, timeout=60)
                 try:
-                    node.request(self.command, self.path, body, {**dict(self.headers.items()), "Host": relay.target})
+                    node.request(self.command, self.path, body, {**dict(self.headers.items()), "Host": target})
                     answer = node.getresponse()
                     data = answer.read()
                 finally:
@@ -79,7 +78,10 @@ class Relay:
                     relay.lost += 1
                     self.close_connection = True
                     return None
-                del answer.headers[relay.hidden]
+                if relay.role is not None:
+                    del answer.headers["Raft-Role"]
+                if relay.role:
+                    answer.headers["Raft-Role"] = relay.role
                 return self.answer(answer.status, dict(answer.headers.items()), data)
 
             def is_abandoned(self) -> bool:

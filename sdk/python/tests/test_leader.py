@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Saves prefer the leader among a client's URLs. Each of three real nodes is behind a relay, which counts its requests."""
+"""Saves prefer the leader among a client's URLs.
+
+A busy machine causes elections. So the tests that count requests use one node, behind relays that report fixed roles.
+"""
 
 import asyncio
 import contextlib
@@ -19,13 +22,15 @@ from hawserdb import AsyncHawser, Hawser, testing
 from hawserdb._transport import leader as _leader
 from hawserdb._transport.http import Transport, _Exchange
 
+FOLLOWER, LEADER = "follower; term=2", "leader; term=2"
+
 
 def role(url):
     with Hawser(url, timeout=60) as db:
         return db._transport.call("HEAD", "openapi.json").headers.get("Raft-Role", "")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def cluster():
     with testing.server(nodes=3) as server:
         yield server
@@ -43,12 +48,11 @@ def clock(monkeypatch):
 
 
 @pytest.fixture
-def relays(cluster, clock):
-    """Relays to two followers and then the leader."""
-    urls = cluster.url.split(",")
-    until(lambda: sorted(role(url).partition(";")[0] for url in urls) == ["follower", "follower", "leader"])
-    with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(Relay(url)) for url in sorted(urls, key=role)]
+def relays(hawser, clock):
+    """Two followers and then the leader."""
+    with Relay(hawser.url) as first, Relay(hawser.url) as second, Relay(hawser.url) as third:
+        first.role, second.role, third.role = FOLLOWER, FOLLOWER, LEADER
+        yield [first, second, third]
 
 
 def urls_of(relays):
@@ -106,7 +110,7 @@ def test_does_not_search_without_need(relays, chosen):
 
 
 def test_does_not_search_if_nodes_report_no_role(relays):
-    relays[0].hidden = "Raft-Role"
+    relays[0].role = ""
     with new_agent(urls_of(relays)) as agent:
         save(agent, 3)
     assert counts(relays, "") == [3, 0, 0]
@@ -118,6 +122,19 @@ def test_searches_less_and_less_for_an_unreachable_leader(relays, clock, nobody)
             save(agent, 1)
             clock[0] += 5
     assert (counts(relays), counts(relays, "openapi")) == ([16, 0, 0], [0, 5, 0])  # after 0, 5, 15, 35 and 75 s
+
+
+def test_the_search_skips_a_deposed_leader(relays):
+    relays[1].role = "leader; term=1"
+    with new_agent(urls_of(relays)) as agent:
+        save(agent, 3)
+    assert counts(relays) == [1, 0, 2]
+
+
+def test_saves_and_the_search_skip_a_malformed_host_name(relays):
+    with new_agent("http://127.0..1:1," + urls_of(relays)) as agent:
+        save(agent, 3)
+    assert counts(relays) == [1, 0, 2]
 
 
 def test_saves_do_not_wait_for_the_search(relays):
@@ -164,14 +181,15 @@ def test_the_attempt_at_a_hung_leader_shortens_the_next_attempt(relays, monkeypa
 
 
 def test_does_not_alternate_between_load_balancers(relays):
-    targets, balancer = itertools.cycle([relay.target for relay in reversed(relays)]), relays[2]
-    balancer.on_request = lambda: setattr(balancer, "target", next(targets))
+    roles, balancer = itertools.cycle([LEADER, FOLLOWER, FOLLOWER]), relays[2]
+    balancer.on_request = lambda: setattr(balancer, "role", next(roles))
     with new_agent(urls_of([relays[0], balancer])) as agent:
         save(agent, 10)
     assert (counts(relays), counts(relays, "openapi")) == ([9, 0, 1], [0, 0, 1])
 
 
-def test_leaves_a_frozen_leader_for_its_successor(cluster):
+def test_leaves_a_frozen_leader_for_its_successor(cluster, monkeypatch):
+    monkeypatch.setattr(_leader, "MIN_PAUSE", 0)
     urls = sorted(cluster.url.split(","), key=role)
     with new_agent(",".join(urls)) as agent:
 

@@ -436,7 +436,7 @@ class _Exchange:
         try:
             sock = self._endpoint.acquire(connect_timeout, self._interrupt.attempt if self._interrupt else None)
             answer = await self._exchange(sock, Response(method), head, body or b"", headers)
-        except (OSError, http.client.HTTPException) as cause:
+        except (OSError, http.client.HTTPException, UnicodeError) as cause:  # the last is for a host name such as "a..b"
             kind = OutcomeUnknown if self.sent else Unavailable
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
             error.__cause__ = cause
