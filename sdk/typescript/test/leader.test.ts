@@ -11,9 +11,8 @@ import { startServer } from "../src/testing.js";
 import { Leader } from "../src/transport/leader.js";
 import { type Relay, relayTo, until } from "./relay.js";
 
-const cluster = await startServer({ nodes: 3 });
-after(() => cluster.stop());
-const urls = cluster.url.split(",");
+const node = await startServer();
+after(() => node.stop());
 
 async function leads(url: string): Promise<boolean> {
   const { headers } = await fetch(`${url}/v1/openapi.json`, { method: "HEAD" });
@@ -22,15 +21,9 @@ async function leads(url: string): Promise<boolean> {
 
 const saves = (relay: Relay) => relay.requests.filter(({ path }) => path.startsWith("/v1/state/")).length;
 
-/** Returns a client whose last URL is the leader. Each node is behind a relay. */
-async function connect(t: TestContext) {
-  let first = -1;
-  await until(async () => {
-    first = (await Promise.all(urls.map(leads))).indexOf(true);
-    return first >= 0;
-  });
-  const order = [1, 2, 3].map((i) => (first + i) % 3);
-  const relays = await Promise.all(order.map((i) => relayTo(urls[i] as string)));
+/** Returns a client that reaches each URL through a relay. */
+async function connect(t: TestContext, urls: string[]) {
+  const relays = await Promise.all(urls.map(relayTo));
   for (const relay of relays) t.after(() => relay[Symbol.asyncDispose]());
   const agent = new Hawser({ url: relays.map(({ url }) => url).join(), timeout: 60_000 }).agent(randomUUID());
   /** Saves, and returns the indexes of the relays that got the save. */
@@ -40,35 +33,50 @@ async function connect(t: TestContext) {
     assert.equal(agent.head, head + 1);
     return relays.flatMap((relay, i) => (saves(relay) === before[i] ? [] : [i]));
   }
+  return { relays, save };
+}
+
+for (const fault of ["lose", "page"] as const) {
+  test(`saves move to the leader, and leave it after the fault "${fault}"`, async (t) => {
+    // A busy machine causes timeouts and elections. So timers are slow here, and relays to one node report fixed roles.
+    const schedule = setTimeout;
+    t.mock.method(globalThis, "setTimeout", (run: (...args: unknown[]) => void, ms: number, ...args: unknown[]) =>
+      schedule(run, ms > 10 ? 100 * ms : ms, ...args),
+    );
+    t.mock.method(performance, "now", () => 0);
+    const { relays, save } = await connect(t, [node.url, node.url, node.url]);
+    for (const [i, relay] of relays.entries()) relay.role = i ? `leader; term=${i}` : "follower; term=2";
+    await until(async () => (await save()).includes(2), 120);
+    assert.deepEqual(await save(), [2]);
+    relays[2]?.faults.push(fault);
+    assert.deepEqual(await save(), [0, 2]);
+    for (let i = 0; i < 3; i++) assert.deepEqual(await save(), [0]);
+    assert.equal(relays.map(saves)[1], 0, "the deposed leader got a save");
+  });
+}
+
+test("saves leave a frozen leader for its successor", async (t) => {
+  const cluster = await startServer({ nodes: 3 });
+  t.after(() => cluster.stop());
+  const urls = cluster.url.split(",").reverse(); // the first node usually leads
+  const { save } = await connect(t, urls);
   /** Saves until a save reaches only the leader, and returns the leader's index. */
   async function reachLeader(): Promise<number> {
     let used: number[] = [];
     await until(async () => {
       used = await save();
-      return used.length === 1 && leads(urls[order[used[0] as number] as number] as string);
-    });
+      return used.length === 1 && leads(urls[used[0] as number] as string);
+    }, 200); // each slow response doubles the pause before the next search
     return used[0] as number;
   }
-  return { relays, pids: order.map((i) => cluster.pids[i] as number), save, reachLeader };
-}
-
-for (const fault of ["lose", "page"] as const) {
-  test(`saves move to the leader, and leave it after the fault "${fault}"`, async (t) => {
-    const { relays, save, reachLeader } = await connect(t);
-    const leader = await reachLeader();
-    relays[leader]?.faults.push(fault);
-    assert.ok((await save()).length > 1);
-    for (let i = 0; i < 3; i++) assert.notDeepEqual(await save(), [leader]);
-  });
-}
-
-test("saves leave a frozen leader for its successor", async (t) => {
-  const { pids, save, reachLeader } = await connect(t);
   const frozen = await reachLeader();
-  process.kill(pids[frozen] as number, "SIGSTOP");
-  t.after(() => process.kill(pids[frozen] as number, "SIGCONT"));
-  await save();
-  assert.notEqual(await reachLeader(), frozen);
+  const pid = cluster.pids.at(-1 - frozen) as number;
+  process.kill(pid, "SIGSTOP");
+  try {
+    assert.notEqual(await reachLeader(), frozen);
+  } finally {
+    process.kill(pid, "SIGCONT");
+  }
 });
 
 test("searches become rarer within a term, and need a node that reports its role", (t) => {
