@@ -37,8 +37,9 @@
 // NewRaft starts raft's goroutines, and raft's shutdown joins them. This package adds a dispatcher,
 // and one goroutine for each request that the dispatcher delays or answers itself
 // (transport_receive.go). One goroutine reports leadership changes (replica.go), and one takes
-// snapshots (snapshot.go). Short-lived goroutines end with the operation that they wait for. Close
-// joins the package's goroutines and waits a limited time for raft's.
+// snapshots (snapshot.go). About two per peer send announcements and early appends (transport_own.go).
+// Short-lived goroutines end with the operation that they wait for. Close joins the package's
+// goroutines and waits a limited time for raft's.
 //
 // # Files
 //

@@ -287,7 +287,7 @@ func (r *Replica) report(seen *reportedState, now Leadership) {
 			r.cfg.OnLeadership(now)
 		}
 	}
-	if now.Leader && now.Term != was.Term {
+	if now.Leader && now != was { // the last call may have seen this term's candidate
 		r.trans.peers.reset()
 	}
 	seen.leadership = now

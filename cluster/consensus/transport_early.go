@@ -14,6 +14,7 @@ import (
 // Raft does not know of the request. StoreLogs still returns only after the fsync, and raft gets the
 // follower's response when it asks to send the same entries. So raft counts no copy, including the
 // leader's, before that copy is on disk. The request carries the commit index that raft already had.
+// The response may be old by then, so it must never serve as proof of leadership for a read.
 //
 // A leader that crashes in between has a shorter log than its followers. It cannot write other
 // entries with the same index and term, because it never leads that term again: the term is on its
