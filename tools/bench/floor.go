@@ -40,7 +40,16 @@ func (o options) measureFloor(ctx context.Context) (ms float64, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("measure one fsync and two round trips: %w\n%s", err, out)
 	}
-	return strconv.ParseFloat(strings.TrimSpace(string(out)), 64)
+	return parseFloor(string(out))
+}
+
+// parseFloor parses the output of printFloor. It rejects a time that shows that a delay is missing.
+func parseFloor(out string) (ms float64, err error) {
+	const least = fsyncDelay + 4*hopDelay
+	if ms, err = strconv.ParseFloat(strings.TrimSpace(out), 64); err == nil && ms < least.Seconds()*1000 {
+		err = fmt.Errorf("one fsync and two round trips took %.2f ms instead of at least %v; check that strace can inject delays", ms, least)
+	}
+	return ms, err
 }
 
 // printFloor is the child process of measureFloor. Its argument names the file to sync. The process
