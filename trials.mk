@@ -62,6 +62,10 @@ bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; 
 	$(GO) -C tools/bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),tools/bench/results))' -rounds $(or $(ROUNDS),3) \
 		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
 
+bench-delays: build ## compare a lone save with etcd's and PostgreSQL's, with 2 ms more per fsync and 0.5 ms per packet (as root; needs strace)
+	$(GO) -C tools/bench run -exec 'unshare --net' . -delays -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),$(DIST)/delays))' \
+		-rounds $(or $(ROUNDS),3) -duration $(or $(DURATION),5s) -systems hawser,etcd,postgres -works save-1
+
 # Each script in sdk/python/bench describes its own variables. STATES names a directory of recorded histories.
 bench-python: build ## compare the Python and TypeScript packages with PostgreSQL, DBOS and Aegra, ROUNDS (3) times; ONLY=states selects
 	bash .ci/bench-python '$(PYTHON_DIR)' $(ONLY)
@@ -85,6 +89,12 @@ increments: ## measure the bytes of increments, their time with AGENTS (1000000)
 	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./cluster -args \
 		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
 
+restores: ## compare a node's CPU time for the restores of CLIENTS (16) with the last release, in ROUNDS (7) of DURATION (1s)
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	$(GO) test -count=1 -v -timeout 30m -run '^TestRestoreCosts$$' ./cmd/hawser -args -restores.previous="$$old/hawser" \
+		-restores.clients=$(or $(CLIENTS),16) -restores.rounds=$(or $(ROUNDS),7) -restores.duration=$(or $(DURATION),1s)
+
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \
 		-growth.agents=$$((400 * $(or $(MEMORY),256))) -growth.versions=10 -growth.size=2500 -growth.clients=64 -growth.duration=$(or $(DURATION),20s)
@@ -94,7 +104,7 @@ clusters: ## compare the saves of 1, 2 and 4 independent clusters whose nodes ha
 
 queues: ## compare workers with AGENTS (1000000) finished runs or sleeping agents and with none, and a wake-up with a save; PART=sleeping runs one part
 	$(GO) test -count=1 -v -timeout 60m -run '^TestQueueCosts$$/$(PART)' ./cmd/hawser -args -queues.agents=$(or $(AGENTS),1000000) \
-		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),1)
+		-queues.duration=$(or $(DURATION),60s) -queues.settle=$(or $(SETTLE),2)
 
 cluster-costs: ## compare three idle nodes with one, and voted transactions with saves, in ROUNDS (3) of DURATION (4s)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestClusterCosts$$' ./cmd/hawser -args -costs.rounds=$(or $(ROUNDS),3) -costs.duration=$(or $(DURATION),4s)

@@ -268,6 +268,17 @@ func (n *Node) HTTPAddr() string { return n.httpAddr }
 // Leads reports whether the node is the leader and is ready to serve.
 func (n *Node) Leads() bool { return n.proposer.ReadyTerm() != 0 }
 
+// Leadership returns the node's Raft term, and whether the node believes that it is the leader. The
+// term is 0 if the node knows no leader.
+func (n *Node) Leadership() (term uint64, isLeader bool) {
+	term = n.replica.Term() // read first, so that a new term is never paired with an earlier leader
+	leader := n.replica.Leader()
+	if leader == "" {
+		return 0, false
+	}
+	return term, leader == n.id
+}
+
 // Done returns a channel that is closed when the node has halted or was closed.
 func (n *Node) Done() <-chan struct{} { return n.done }
 

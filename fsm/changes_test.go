@@ -436,6 +436,22 @@ func TestChanges_PurgeOfRewrittenContent(t *testing.T) {
 	}
 }
 
+// Claim: a fork survives a purge of its source from the archive alone, even if the purge precedes the fork.
+// Such a purge cannot know the fork, so the increment must contain the fork's whole state.
+func TestChanges_ForkOfPurgedSource(t *testing.T) {
+	s := newChanger(t, smallEngine(vfs.NewMem()))
+	source, state := agentID("a"), s.state(2000)
+	s.save("a", 0, nil, state)
+	s.save("a", 1, state, slices.Concat(state, s.state(20)))
+	gone := func(id hawser.AgentID) bool { return id == source }
+	var file bytes.Buffer
+	must(fullBackup(t, s.m).Without(t.Context(), &file, gone))
+	base := opened(t, file.Bytes())
+	s.apply(&history.Fork{Agent: agentID("fork"), Source: source, Request: history.Request{Nonce: nonce("fork")}})
+	got := replayed(t, base, [][]byte{incrementSince(t, s.m, base.Header().Position)}, increment.Selection{})
+	checkOthers(t, fullBackup(t, s.m), got, gone)
+}
+
 // Claim: the change log is bounded and survives a restart. The machine rejects a position that the log
 // no longer contains, or that belongs to a copy which has diverged.
 func TestChanges_UnknownPositions(t *testing.T) {

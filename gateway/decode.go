@@ -27,11 +27,13 @@ type parameter struct {
 	field    reflect.StructField
 	// isRequired is true if a request must have the parameter.
 	isRequired bool
+	// key is the name as a key of http.Header.
+	key string
 }
 
 // parameters describes the inputs of a route.
 type parameters struct {
-	list []parameter
+	list []*parameter
 	// body is the field of the request struct that receives the HTTP body, or nil. If raw is true,
 	// the body is not JSON. limit is the max size of the body.
 	body  *reflect.StructField
@@ -46,7 +48,7 @@ func parametersOf(t reflect.Type) parameters {
 	for _, field := range reflect.VisibleFields(t) {
 		for _, in := range []string{"path", "query", "header"} {
 			if name, ok := field.Tag.Lookup(in); ok {
-				p.list = append(p.list, parameter{in, name, field, field.Tag.Get("required") != ""})
+				p.list = append(p.list, &parameter{in, name, field, field.Tag.Get("required") != "", http.CanonicalHeaderKey(name)})
 			}
 		}
 		if kind, ok := field.Tag.Lookup("body"); ok {
@@ -85,7 +87,7 @@ func (p parameters) setAll(r *http.Request, query url.Values, in reflect.Value) 
 		case "query":
 			values = query[x.name]
 		default:
-			values = r.Header.Values(x.name)
+			values = r.Header[x.key]
 		}
 		if len(values) == 0 && !x.isRequired {
 			continue
@@ -101,7 +103,7 @@ func (p parameters) setAll(r *http.Request, query url.Values, in reflect.Value) 
 }
 
 func (p parameters) has(in, name string) bool {
-	return slices.ContainsFunc(p.list, func(x parameter) bool { return x.in == in && x.name == name })
+	return slices.ContainsFunc(p.list, func(x *parameter) bool { return x.in == in && x.name == name })
 }
 
 // instance returns the value of the Hawser-Instance header if the route declares that header. For
@@ -183,7 +185,7 @@ func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 
 // set parses a parameter's values into a field. A repeatable or tags field accepts several values, which a
 // header may separate with commas.
-func (x parameter) set(field reflect.Value, values []string) error {
+func (x *parameter) set(field reflect.Value, values []string) error {
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.New(field.Type().Elem()))
 		field = field.Elem()
@@ -254,7 +256,7 @@ func headersOf(t reflect.Type) headers {
 	}
 	for _, field := range reflect.VisibleFields(t) {
 		if name, ok := field.Tag.Lookup("header"); ok {
-			h = append(h, parameter{in: "header", name: name, field: field})
+			h = append(h, parameter{in: "header", name: name, field: field, key: http.CanonicalHeaderKey(name)})
 		}
 	}
 	return h
@@ -270,7 +272,7 @@ func (h headers) write(into http.Header, out reflect.Value) {
 	}
 	for _, x := range h {
 		if value := out.FieldByIndex(x.field.Index); !value.IsZero() {
-			into.Set(x.name, fmt.Sprint(value.Interface()))
+			into[x.key] = []string{fmt.Sprint(value.Interface())}
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 func decodeFor(t *testing.T, r route, query, body string) error {
 	t.Helper()
 	takes := parametersOf(r.in)
-	takes.list = slices.DeleteFunc(takes.list, func(x parameter) bool { return x.in == "path" })
+	takes.list = slices.DeleteFunc(takes.list, func(x *parameter) bool { return x.in == "path" })
 	for i := range takes.list {
 		takes.list[i].isRequired = false
 	}

@@ -30,7 +30,7 @@ type api struct {
 func serve(t testing.TB, c *hawsertest.Cluster, i int) *api {
 	t.Helper()
 	n := c.Node(i)
-	s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient, Local: n.LocalCalls(), OpenStream: n.OpenStream, Hosts: []string{"hawser.example"}})
+	s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient, Local: n.LocalCalls(), OpenStream: n.OpenStream, Leadership: n.Leadership, Hosts: []string{"hawser.example"}})
 	if err != nil {
 		t.Fatal(err)
 	}

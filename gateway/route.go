@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"github.com/hawserdb/hawser"
@@ -120,7 +121,8 @@ func isStream(in any, r *http.Request) bool {
 	if _, lasts := in.(interface{ lasts() }); lasts {
 		return true
 	}
-	return r.URL.RawQuery != "" && strings.Trim(r.URL.Query().Get("wait_ms"), "0") != ""
+	mayWait := strings.Contains(r.URL.RawQuery, "wait_ms") || strings.Contains(r.URL.RawQuery, "%") // cheaper than parsing
+	return mayWait && strings.Trim(r.URL.Query().Get("wait_ms"), "0") != ""
 }
 
 // carrier is implemented by requests whose handler needs memory for a state, in addition to the
@@ -170,7 +172,7 @@ func encode(v any) []byte {
 
 // send writes a response with a body.
 func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
-	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
 	_ = writeBody(w, r, body) // the client may have disconnected
 }

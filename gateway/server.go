@@ -56,6 +56,9 @@ type Config struct {
 	// Cluster returns the ID of the node's cluster, the ID of the cluster that it has replaced, and
 	// its generation. If it is nil, this server ignores the header Cluster-Id.
 	Cluster func() (id, continues [16]byte, generation hawser.Generation)
+	// Leadership returns the node's term, or 0 if it knows no leader, and whether it is the leader.
+	// If it is nil, responses lack the header Raft-Role.
+	Leadership func() (term uint64, isLeader bool)
 	// TestClock reads the node's test clock, for the response header Test-Clock. It is nil if the
 	// node has no test clock.
 	TestClock func() time.Time
@@ -213,6 +216,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.reportTestClock(w.Header())
+	s.reportRole(w.Header())
 	if s.cfg.Traces != nil {
 		r = r.WithContext(propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))) //nolint:contextcheck // the new context is derived from the request's context
 	}

@@ -15,11 +15,7 @@ import (
 // An announcement is an ordinary AppendEntries request without entries. Its previous entry is the
 // committed entry, so a follower commits nothing that it has not matched with this leader.
 type announcer struct {
-	tasks sync.WaitGroup
-
 	mu sync.Mutex // guards the fields below
-	// isStopped is set once no further goroutine may start.
-	isStopped bool
 	// entry is the newest committed entry, which must be announced to the followers.
 	entry entryID
 	// sent holds, for each follower, the index of the last commit that was announced to it. busy
@@ -50,33 +46,21 @@ func (t *transport) announce(id string, match uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e := a.entry
-	if e.index > match || e.index <= a.sent[id] || a.busy[id] || a.isStopped {
+	if e.index > match || e.index <= a.sent[id] || a.busy[id] {
 		return
 	}
 	if a.busy == nil {
 		a.busy = map[string]bool{}
 	}
 	a.sent[id], a.busy[id] = e.index, true
-	a.tasks.Go(func() {
+	t.ownRequests.start(func() {
 		if t.failStop.Err() == nil && t.receiver.SendsTo(id, e.term) {
-			self := t.EncodePeer(t.id, t.LocalAddr())
-			req := &raft.AppendEntriesRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: self},
-				Term:      e.term, PrevLogEntry: e.index, PrevLogTerm: e.term, LeaderCommitIndex: e.index,
-			}
+			req := t.requestAfter(e, e.index)
 			// Raft's next request has the same effect, so the outcome does not matter.
-			_ = t.NetworkTransport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), req, &raft.AppendEntriesResponse{})
+			_ = t.NetworkTransport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), &req, &raft.AppendEntriesResponse{})
 		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		delete(a.busy, id)
 	})
-}
-
-// stop waits for the announcements in flight. The transport's connections must be closed first.
-func (a *announcer) stop() {
-	a.mu.Lock()
-	a.isStopped = true
-	a.mu.Unlock()
-	a.tasks.Wait()
 }

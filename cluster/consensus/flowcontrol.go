@@ -111,6 +111,8 @@ type PeerProgress struct {
 	// committed holds the commit index and the leader's term that the last replication request
 	// carried. It is zero if the member did not accept that request.
 	committed entryID
+	// early is the request that raft has not asked for yet, or nil.
+	early *earlyAppend
 }
 
 func (p *peerProgress) with(id string, f func(*PeerProgress)) {

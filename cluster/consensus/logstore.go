@@ -46,6 +46,9 @@ type logStore struct {
 	progress logProgress
 	// onConfiguration is called when the latest configuration changes.
 	onConfiguration func()
+	// onOwnCommands receives the commands of this leader before they are written. It must not block
+	// or modify them. May be nil.
+	onOwnCommands func([]*raft.Log)
 	// keepFrom is the first entry that log truncation must keep. It replaces raft's TrailingLogs
 	// setting, which is relative to the end of the log and therefore shifts while entries are
 	// appended.
@@ -190,6 +193,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		for i := range copies {
 			pointers[i] = &copies[i]
 		}
+		if s.onOwnCommands != nil && isOwnCommand(logs[0]) {
+			s.onOwnCommands(pointers)
+		}
 		if err := s.backend.StoreLogs(pointers); err != nil {
 			return err
 		}
@@ -205,6 +211,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	s.stored(copies)
 	return nil
 }
+
+// isOwnCommand reports whether raft has just created l, as the leader, from a proposal. Every entry
+// from another replica has a checksum. A leader stores each configuration alone.
+func isOwnCommand(l *raft.Log) bool { return l.Type == raft.LogCommand && len(l.Extensions) == 0 }
 
 // withChecksums checks that logs may follow index last, and returns copies that carry checksums.
 func (s *logStore) withChecksums(logs []*raft.Log, last uint64) ([]raft.Log, error) {

@@ -77,6 +77,7 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	r.failStop.running.Store(true)
 	r.trans = newTransport(cfg, r.failStop, (*inbound)(r))
+	r.logs.onOwnCommands = r.replicateEarly
 	if err := r.startRaft(); err != nil {
 		return nil, errors.Join(err, r.trans.stop(), r.closeStores())
 	}
@@ -286,7 +287,7 @@ func (r *Replica) report(seen *reportedState, now Leadership) {
 			r.cfg.OnLeadership(now)
 		}
 	}
-	if now.Leader && now.Term != was.Term {
+	if now.Leader && now != was { // the last call may have seen this term's candidate
 		r.trans.peers.reset()
 	}
 	seen.leadership = now

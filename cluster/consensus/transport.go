@@ -20,8 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
-// maxPool is the maximum number of idle connections per peer.
-const maxPool = 3
+// maxPool is the maximum number of idle connections per peer. Replication, heartbeats, announcements
+// and early appends can each use one at the same time.
+const maxPool = 4
 
 // maxRPCsInFlight is the maximum number of concurrent AppendEntries RPCs per peer. A higher value
 // enables pipelining, and a follower that rejects a pipelined entry can then block its replication
@@ -38,6 +39,7 @@ const maxRPCsInFlight = 1
 //     count the error as a rejection and wait a whole election timeout.
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
 //   - Requests and heartbeats without new information are delayed; see transport_idle.go.
+//   - The leader sends commands while it writes them to its own log; see transport_early.go.
 //   - Entries are verified before raft sees them. Raft never receives a snapshot, after which it
 //     could reject all entries (raft#697); see transport_receive.go.
 //   - After the replica fails, the transport neither sends nor receives.
@@ -57,6 +59,8 @@ type transport struct {
 	receiver  receiver
 	peers     peerProgress
 	announcer announcer
+	// ownRequests runs the announcements and the early appends.
+	ownRequests requestGroup
 	// offerTimeout is defaultOfferTimeout, except in tests.
 	offerTimeout time.Duration
 
@@ -83,7 +87,7 @@ func newTransport(c Config, l *failStop, r receiver) *transport {
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
 		idleDelay: c.Timeouts.Lease / idleDelayShare, heartbeatDelay: c.Timeouts.Lease / heartbeatDelayShare,
-		failStop: l, logger: c.Logger, receiver: r,
+		failStop: l, logger: c.Logger, receiver: r, ownRequests: requestGroup{idle: make(chan func())},
 		offerTimeout: defaultOfferTimeout, consumer: make(chan raft.RPC), stopping: make(chan struct{}),
 	}
 	t.wg.Go(t.dispatch)
@@ -105,7 +109,7 @@ func (t *transport) stop() error {
 	close(t.stopping)
 	err := t.NetworkTransport.Close()
 	t.CloseStreams()
-	t.announcer.stop()
+	t.ownRequests.stop()
 	t.wg.Wait()
 	return err
 }
@@ -153,14 +157,26 @@ func isHeartbeat(args *raft.AppendEntriesRequest) bool {
 	return len(args.Entries) == 0 && args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0
 }
 
-// append sends one AppendEntries RPC, and records the link rate and the peer's progress.
-func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+// send sends one AppendEntries RPC with as many of its entries as the link can carry, and records the
+// link rate.
+func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	link, began := t.streams.links.get(string(target)), time.Now()
 	entries, size := link.fit(args.Entries, t.batchTime)
 	args.Entries = entries
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if took := time.Since(began); err == nil || took >= t.timeout {
 		link.observe(size, took, err != nil)
+	}
+	return err
+}
+
+// append gets the peer's response to one of raft's requests, and records the peer's progress.
+func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	var err error
+	if early := t.peers.takeEarly(string(id), args); early != nil {
+		err = early.answer(args, resp)
+	} else {
+		err = t.send(id, target, args, resp)
 	}
 	switch {
 	case err != nil:

@@ -5,8 +5,9 @@
 //
 // The state machine stores a delta without applying it, and a disk may return different bytes than
 // were written. Every node therefore rebuilds versions at a bounded rate and checks their SHA-256:
-// each new head within a minute, and every stored version about once a day. A version that does not
-// match is compared with the voters' copies:
+// each new head within a minute, and every stored version about once a day. An inline keyframe waits
+// for the daily pass, because its save has checked its hash. A version that does not match is
+// compared with the voters' copies:
 //
 //   - If a voter has a copy that verifies, the local copy is damaged. The node fetches the bytes
 //     that differ and repairs its copy. If the repair does not help, the node stops because of

@@ -94,6 +94,13 @@ func (a *taskQueue) addShort(id hawser.AgentID, number uint64, v short, now time
 	a.order = append(a.order, id)
 }
 
+// has reports whether versions of the agent await verification.
+func (a *taskQueue) has(id hawser.AgentID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.tasks[id] != nil
+}
+
 // next removes and returns the oldest queued range of versions to verify, if it is due.
 func (a *taskQueue) next(now time.Time) (task, bool) {
 	a.mu.Lock()

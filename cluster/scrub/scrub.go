@@ -143,23 +143,47 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 	now := time.Now()
 	for _, a := range applied {
 		for i := range a.Results {
-			for _, e := range a.Results[i].Events {
-				if e.Kind == hawser.EventVersionSaved {
-					s.saved.Store(now.UnixNano())
-					s.queue.addShort(e.Name, e.Number, shortOf(&a.Results[i], e.Name, e.Number), now)
-				}
-			}
+			s.queueVersions(&a.Results[i], now)
 		}
 	}
 }
 
+// queueVersions queues the versions that one command created.
+func (s *Scrubber) queueVersions(command *fsm.Result, now time.Time) {
+	parts := command.Saves
+	for _, e := range command.Events {
+		if e.Kind != hawser.EventVersionSaved {
+			continue
+		}
+		r := command
+		if len(parts) > 0 { // the parts of a SaveAll have the order of its events
+			r, parts = &parts[0], parts[1:]
+		}
+		s.saved.Store(now.UnixNano())
+		switch {
+		case r.Version.Agent != e.Name || r.Version.Number != e.Number || r.Place == (table.Place{}):
+			s.queue.add(e.Name, e.Number, now)
+		case !isVerifiedKeyframe(r) || s.queue.has(e.Name): // a task covers consecutive versions
+			s.queue.addShort(e.Name, e.Number, shortOf(r), now)
+		}
+	}
+}
+
+// isVerifiedKeyframe reports whether the version that r created is an inline keyframe from a save. The
+// node that received the save has checked its hash, and the log's checksums have covered it since.
+//
+// A keyframe in parts does not qualify. Its hash was checked on the bytes of the last attempt, but the
+// stored parts may come from an earlier attempt, and the state machine compares only their CRCs.
+func isVerifiedKeyframe(r *fsm.Result) bool {
+	return r.Chain.Deltas == 0 && r.Version.Origin == (hawser.VersionRef{}) && r.Version.StoredSize <= record.MaxInline
+}
+
 // shortOf returns the location and hash of a version that the command with result r created, so
 // that the scrubber need not look up the version's record (see [short]). It returns the zero value
-// if r did not create the version, or if the lookup is needed.
-func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
+// if the lookup is needed.
+func shortOf(r *fsm.Result) short {
 	v := &r.Version
-	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
-		v.Size > Large || max(r.Chain.Keyframe, v.StoredSize) > record.MaxInline {
+	if r.Chain.Deltas != int(r.Place.Position) || v.Size > Large || max(r.Chain.Keyframe, v.StoredSize) > record.MaxInline {
 		return short{}
 	}
 	return short{at: r.Place, sha: v.SHA256}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
@@ -238,7 +239,7 @@ func (v noting) Verify(id hawser.AgentID, from, to uint64, yield func(history.Ve
 	return v.View.Verify(id, from, to, yield)
 }
 
-// Claim: the scrubber verifies new keyframes and deltas without reading their version records. It
+// Claim: the scrubber skips new keyframes, and verifies deltas without their version records. It
 // still suspects a version whose content was altered on disk, whose hash was wrong when it was
 // saved, or whose base was altered.
 func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
@@ -275,9 +276,71 @@ func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(read)); !slices.Equal(got, []string{"altered", "altered-base", "lie"}) {
 		t.Errorf("the records of %v were read", got)
 	}
-	if got := s.Stats(); got.Verified != 1+5+2 || got.Suspects != 3 {
-		t.Errorf("%+v, want 8 verified and 3 suspects", got)
+	if got := s.Stats(); got.Verified != 4+1 || got.Suspects != 3 {
+		t.Errorf("%+v, want 5 verified and 3 suspects", got)
 	}
+}
+
+// Claim: the scrubber queues every new version except an inline keyframe from a save. It queues that
+// keyframe too if earlier versions of the agent are waiting.
+func TestScrubber_SkipsOnlyInlineKeyframes(t *testing.T) {
+	r := newReplicas(t, 1)
+	s, state := r.scrubbers[0], make([]byte, 1000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(state)
+	request := func() history.Request { return history.Request{Nonce: hawser.NewNonce()} }
+	keyframe := func(name string) *history.Save {
+		return &history.Save{Agent: agentID(name), Request: request(), SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state)}
+	}
+	delta := func(name string) *history.Save {
+		c, next := keyframe(name), append(slices.Clone(state), "more"...)
+		c.Base, c.SHA256, c.Size = &history.Base{Number: 1, SHA256: c.SHA256}, sha256.Sum256(next), uint64(len(next))
+		c.Content, _ = record.EncodeDelta(state, next)
+		return c
+	}
+	check := func(name, want string, commands ...fsm.Command) {
+		t.Helper()
+		for _, c := range commands {
+			if err := r.apply(c).Err; err != nil {
+				t.Fatalf("%s: %v", name, err)
+			}
+		}
+		got := ""
+		for s.Stats().Pending > 0 {
+			next, _ := s.queue.next(time.Now().Add(time.Hour))
+			got += fmt.Sprintf("%s %d-%d", next.agent.Name, next.from, next.to)
+		}
+		if got != want {
+			t.Errorf("%s: queued %q, want %q", name, got, want)
+		}
+	}
+	check("keyframe", "", keyframe("a"))
+	check("SaveAll", "a 2-2", &history.SaveAll{Saves: []*history.Save{keyframe("b"), delta("a"), keyframe("c")}})
+	check("fork of a keyframe", "fork 1-1", &history.Fork{Agent: agentID("fork"), Request: request(), Source: agentID("a"), Number: 1})
+	check("delta that starts a segment", "fork 2-2", delta("fork"))
+	check("rollback to a keyframe", "a 3-3", &history.Rollback{Agent: agentID("a"), Request: request(), Number: 1})
+	check("keyframe after a queued delta", "b 2-3", delta("b"), keyframe("b"))
+	r.saveLarge()
+	check("keyframe in parts", "large 1-1")
+}
+
+// Claim: the daily pass finds and repairs an altered keyframe that the first check has skipped.
+func TestScrubber_PassReadsSkippedKeyframes(t *testing.T) {
+	r := newReplicas(t, 3)
+	r.history(agentID("keyframe"), 1)
+	r.alter(1, func(key, value []byte) []byte {
+		if key[0] != table.PrefixSegment || len(key) != table.ContentKeyLen {
+			return nil
+		}
+		value[len(value)-1] ^= 1
+		return value
+	})
+	s := r.scrubbers[1]
+	eventually(t, "repair", func() bool {
+		s.passStep(t.Context(), time.Now())
+		s.suspect(t.Context())
+		return s.Stats().Repaired == 1
+	})
+	r.sameEverywhere()
 }
 
 // Claim: recent versions that were saved before the start, or dropped from the queue, are verified

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
@@ -34,6 +35,9 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 		return err
 	}
 	held, err := countKnownContents(view, version, path, r.GetBase())
+	if err == nil && held == 0 { // otherwise a large chain would be read for the multiplexed call, and again for the direct call
+		err = mux.CheckResponseSize(stream.Context(), path.Chain.Keyframe+path.Chain.DeltaBytes)
+	}
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func countKnownContents(view *fsm.View, version hawser.Version, path history.Pat
 }
 
 // restoreSender sends the keyframe and deltas of one version. It buffers only one message and one
-// keyframe or delta.
+// range read of [history.View.ReadContents].
 type restoreSender struct {
 	view *fsm.View
 	ref  hawser.VersionRef
@@ -94,12 +98,12 @@ type restoreSender struct {
 // position at which each of them is stored. If whole is set, the first element of slots refers to a
 // keyframe. All other elements refer to deltas.
 func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreResponse) error {
-	size := 0
-	for i, at := range slots {
-		c, _, err := r.view.ContentAt(at.Segment, at.Position)
+	size, read := 0, 0
+	for c, err := range r.view.ReadContents(slots) {
 		if err != nil {
 			return r.damaged(err)
 		}
+		read++
 		if size += len(c.Data); size > restoreMessageBytes {
 			if err := r.send(m); err != nil {
 				return err
@@ -107,7 +111,7 @@ func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreR
 			m, size = &hawserv1.RestoreResponse{}, len(c.Data)
 		}
 		payload := wire.ContentToProto(c)
-		if whole && i == 0 {
+		if whole && read == 1 {
 			m.Keyframe = payload
 		} else {
 			m.Deltas = append(m.Deltas, payload)
@@ -118,7 +122,7 @@ func (r restoreSender) all(slots []table.Place, whole bool, m *hawserv1.RestoreR
 		if err := r.parts(c, m); err != nil {
 			return err
 		}
-		if i == len(slots)-1 {
+		if read == len(slots) {
 			return nil
 		}
 		m, size = &hawserv1.RestoreResponse{}, 0

@@ -31,7 +31,7 @@ func (s *Service) AppendStream(ctx context.Context, r *hawserv1.AppendStreamRequ
 	return routeCommand(ctx, s, command[*hawserv1.AppendStreamResponse]{
 		request: r, op: opAppend, key: c.Agent.String(), Command: c,
 		answer: func(h *hawserv1.Header, result fsm.Result) *hawserv1.AppendStreamResponse {
-			return &hawserv1.AppendStreamResponse{Header: h, Last: result.Number, Pause: durationpb.New(s.streamPacer.Next(arrived))}
+			return &hawserv1.AppendStreamResponse{Header: h, Last: result.Number, Pause: durationpb.New(s.streamPacer.Next(arrived, time.Now()))}
 		},
 	})
 }

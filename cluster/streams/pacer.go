@@ -16,17 +16,26 @@ const (
 	slotLength = 20 * time.Millisecond
 	// slotWriters is the number of writers that fill a slot.
 	slotWriters = 20
+	// pausePerLatency is the longest pause as a multiple of an append's latency. With a lower value,
+	// streams take more of a busy cluster from saves, and tokens arrive no sooner.
+	pausePerLatency = 16
+	// latencyWindow is the time in which the Pacer's estimate follows a change of the appends' latency.
+	latencyWindow = time.Second
 )
 
 // Pacer schedules the next append of each writer. It divides time into slots. The writers of one
 // slot append at its start, so they share a log entry. Few writers get an early slot, and their
-// text flows smoothly. Many writers are spread evenly over all slots up to maxPause, so they send
-// large batches, and a save never waits behind all of them.
+// text flows smoothly. Many writers are spread evenly over the slots, so a save never waits behind all
+// of them. The longest pause follows the latency of recent appends: a cluster with spare capacity
+// delivers tokens soon, and a busy one gets fewer and larger batches.
 //
 // The zero value is ready to use, and safe for concurrent use.
 type Pacer struct {
 	mu    sync.Mutex // guards the fields below
 	began time.Time
+	// latency is the moving average of the time from an append's arrival to its commit, as of measured.
+	latency  time.Duration
+	measured time.Time
 	// slots is a ring that holds the upcoming slots and the recent ones.
 	slots [4 * maxPause / slotLength]slot
 }
@@ -37,23 +46,34 @@ type slot struct {
 	writers int
 }
 
-// Next returns the pause before the next append of a writer whose append arrived at the given time.
-// It chooses the first slot that is not full, or else the latest of the emptiest slots.
-func (p *Pacer) Next(arrived time.Time) time.Duration {
+// Next returns the pause before the next append of a writer, counted from the arrival of its last
+// one. It chooses the first slot that is not full, or else the latest of the emptiest slots.
+func (p *Pacer) Next(arrived, committed time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.began.IsZero() {
 		p.began = arrived
 	}
+	p.observe(committed.Sub(arrived), committed)
+	longest := min(pausePerLatency*p.latency, maxPause)
 	now := max(arrived.Sub(p.began), 0)
 	best := p.slotAt((now + minPause).Round(slotLength))
-	for start := best.start + slotLength; best.writers >= slotWriters && start <= (now+maxPause).Round(slotLength); start += slotLength {
+	for start := best.start + slotLength; best.writers >= slotWriters && start <= (now+longest).Round(slotLength); start += slotLength {
 		if s := p.slotAt(start); s.writers <= best.writers {
 			best = s
 		}
 	}
 	best.writers++
 	return best.start - now
+}
+
+// observe adds one append to the average latency. Its weight is the time since the previous append,
+// so the average changes equally fast with any number of writers.
+func (p *Pacer) observe(took time.Duration, now time.Time) {
+	if elapsed := min(now.Sub(p.measured), latencyWindow); elapsed > 0 {
+		p.latency += (min(took, maxPause) - p.latency) * elapsed / latencyWindow
+		p.measured = now
+	}
 }
 
 // slotAt returns the slot that begins at start. It replaces the ring's earlier slot in that place.

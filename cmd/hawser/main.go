@@ -10,12 +10,16 @@ import (
 	"os/signal"
 	"syscall"
 
+	"google.golang.org/grpc/experimental"
+	"google.golang.org/grpc/mem"
+
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/foldercmd"
 	"github.com/hawserdb/hawser/internal/folder"
 )
 
 func main() {
+	setBufferPool()
 	for _, line := range envWarnings(os.Environ()) {
 		cmdutil.Notef(os.Stderr, "hawser: %s\n", line)
 	}
@@ -23,6 +27,13 @@ func main() {
 	code := run(ctx, os.Args, os.Stdin, os.Stdout, os.Stderr, os.Getenv)
 	stop()
 	os.Exit(code)
+}
+
+// setBufferPool adds sizes between 32 KiB and 1 MiB to gRPC's buffer pool. The pool clears a whole buffer
+// before each use, so a message of 33 KiB would otherwise clear 1 MiB. The pool is global, and must be set
+// before any use of gRPC.
+func setBufferPool() {
+	experimental.SetDefaultBufferPool(mem.NewTieredBufferPool(256, 4<<10, 16<<10, 32<<10, 64<<10, 128<<10, 256<<10, 512<<10, 1<<20))
 }
 
 // run executes one command line and returns the exit code. args[0] is the program name. run uses

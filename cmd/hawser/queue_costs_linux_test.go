@@ -27,7 +27,7 @@ import (
 var (
 	queueCostAgents = flag.Int("queues.agents", 1000, "finished runs and sleeping agents that TestQueueCosts compares with none")
 	queueCostTime   = flag.Duration("queues.duration", time.Second, "length of each period in which TestQueueCosts measures CPU time")
-	queueCostSettle = flag.Int("queues.settle", 1, "periods between the verification of the sleeping agents and the period that counts")
+	queueCostSettle = flag.Int("queues.settle", 2, "periods between the creation of the sleeping agents and the period that counts")
 )
 
 // queueCostSamples is the number of samples for each median.
@@ -107,8 +107,7 @@ func measureWorkerStart(t *testing.T) {
 }
 
 // measureIdleCPU returns the CPU time of one node and one worker while the given number of agents sleep.
-// It first waits until the node has verified the new saves. The next settle periods are only logged,
-// because the node may still compact them.
+// The first settle periods are only logged, because the node may still verify and compact the new saves.
 func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 	t.Helper()
 	f := startCluster(t, 1)
@@ -118,7 +117,6 @@ func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 	if err != nil || agents > 0 && (len(queues) != 1 || queues[0].Sleeping != uint64(agents)) {
 		t.Fatalf("got the queues %+v (%v), want %d sleeping agents", queues, err, agents)
 	}
-	awaitVerification(t, f)
 	debug.FreeOSMemory() // collect the garbage from creating the agents now, so that it does not count toward the CPU time of the worker in this process
 	used := func() (node, worker time.Duration) {
 		var usage syscall.Rusage
@@ -129,27 +127,13 @@ func measureIdleCPU(t *testing.T, agents, settle int) (last time.Duration) {
 		nodeBefore, workerBefore := used()
 		time.Sleep(*queueCostTime)
 		node, worker := used()
-		t.Logf("CPU time in period %d of %v: node %v, worker %v", period+1, *queueCostTime, node-nodeBefore, worker-workerBefore)
+		pending, err := localcluster.Metric(t.Context(), http.DefaultClient, f.Nodes()[0].HTTP, "hawser_verify_pending")
+		cmdtest.NoError(t, err)
+		t.Logf("CPU time in period %d of %v: node %v, worker %v; %.0f agents wait for verification",
+			period+1, *queueCostTime, node-nodeBefore, worker-workerBefore, pending)
 		last = node - nodeBefore + worker - workerBefore
 	}
 	return last
-}
-
-// awaitVerification waits until the first node has had no new versions to verify for five seconds.
-func awaitVerification(t *testing.T, f *testCluster) {
-	t.Helper()
-	begin := time.Now()
-	for busy := begin; time.Since(busy) < 5*time.Second; time.Sleep(time.Second) {
-		pending, err := localcluster.Metric(t.Context(), http.DefaultClient, f.Nodes()[0].HTTP, "hawser_verify_pending")
-		cmdtest.NoError(t, err)
-		if pending > 0 {
-			busy = time.Now()
-		}
-		if time.Since(begin) > 20*time.Minute {
-			t.Fatalf("%.0f agents still wait for their verification", pending)
-		}
-	}
-	t.Logf("the node verified the new saves in %v", time.Since(begin).Round(time.Second))
 }
 
 // serveChats serves the prefix "chat" until the test ends. The channel receives the start time of each

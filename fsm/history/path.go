@@ -13,8 +13,8 @@ import (
 
 // Path lists the keyframe and deltas from which a version is rebuilt.
 type Path struct {
-	// Places locates a keyframe and the deltas to apply to it, oldest first. [View.ContentAt] reads
-	// them.
+	// Places locates a keyframe and the deltas to apply to it, oldest first. [View.ReadContents]
+	// reads them.
 	Places []table.Place
 	// Chain summarizes the delta chain, for the limits on its length and size. It may not reflect a
 	// keyframe that was inserted later.

@@ -162,9 +162,12 @@ func (b *rebuilder) verify(rec *table.VersionRecord, keep bool) (bytes int64, er
 			return bytes, err
 		}
 	}
-	for _, next := range chain {
-		n, err := b.step(next)
-		bytes += n
+	for content, err := range b.v.ReadContents(chain) {
+		if err == nil {
+			var n int64
+			n, err = b.step(chain[0], content)
+			bytes, chain = bytes+n, chain[1:]
+		}
 		if err != nil {
 			b.drop()
 			return bytes, err
@@ -184,12 +187,8 @@ func (b *rebuilder) drop() {
 	b.at, b.state = table.Place{}, nil
 }
 
-// step applies the keyframe or delta at location next to the state being rebuilt.
-func (b *rebuilder) step(next table.Place) (int64, error) {
-	content, err := b.v.content(next)
-	if err != nil {
-		return 0, err
-	}
+// step applies content, the keyframe or delta at location next, to the state being rebuilt.
+func (b *rebuilder) step(next table.Place, content record.Content) (_ int64, err error) {
 	if b.at == (table.Place{}) {
 		return b.start(next, content)
 	}

@@ -20,6 +20,37 @@ func Simulated() []Mutant {
 			Faults: []string{"power-all", "power-one"},
 		},
 		{
+			Name: "leader-counted-early", Defect: "the leader counts its own copy of an entry before its fsync",
+			By:   []string{Ended, "versions", "linearizable"},
+			File: "cluster/consensus/logstore.go", Change: []string{
+				// A read that misses the cache waits for the write. Otherwise the leader would stop without any fault.
+				"\ts.reads.RLock()\n", "s.written()\n\ts.reads.RLock()\n",
+				"\tvar copies []raft.Log\n", "\tvar copies []raft.Log\ns.written()\n",
+				"s.onOwnCommands(pointers)\n", "s.onOwnCommands(pointers)\ns.writeLater(pointers)\nreturn nil\n",
+				"// endOf returns", `var unwritten sync.Map
+func (s *logStore) written() { if done, ok := unwritten.Load(s); ok { <-done.(chan struct{}) } }
+func (s *logStore) writeLater(logs []*raft.Log) {
+	done := make(chan struct{})
+	unwritten.Store(s, done)
+	go func() { _ = s.backend.StoreLogs(logs); close(done) }()
+}
+// endOf returns`,
+			},
+			Faults: []string{"power-unsynced"},
+		},
+		{
+			Name: "early-entries-committed", Defect: "the leader announces entries as committed while it still syncs them",
+			By:   []string{Ended, "versions", "linearizable"},
+			File: "cluster/consensus/transport_early.go", Change: []string{"entries, r.CommitIndex())", "entries, entries[0].Index)"},
+			Faults: []string{"power-unsynced"},
+		},
+		{
+			Name: "early-response-assumed", Defect: "the leader counts a follower's copy of an entry when it has only sent it",
+			By:   []string{Ended, "versions", "linearizable"},
+			File: "cluster/consensus/transport_early.go", Change: []string{"<-e.done //", "if resp.Success = true; resp.Success {\nreturn nil\n} //"},
+			Faults: []string{"cut-leader"},
+		},
+		{
 			Name: "table-unsynced", Defect: "the tables of the engine are not synced",
 			By:   []string{Ended},
 			File: "internal/storage/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},

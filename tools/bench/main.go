@@ -36,7 +36,7 @@ type options struct {
 	rounds         int
 	duration       time.Duration
 	again, fsyncs  bool
-	tracer         tracer // set for the runs that count fsyncs
+	tracer         tracer // set for the runs that count or delay fsyncs
 }
 
 func run(ctx context.Context, args []string) error {
@@ -55,6 +55,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&works, "works", strings.Join(names(allWorkloads), ","), "run these `WORKLOADS`")
 	flags.BoolVar(&o.again, "again", false, "do not measure; regenerate peers.md and peers.svg from the peers.json in -out")
 	flags.BoolVar(&o.fsyncs, "fsyncs", true, "run one extra round per system, in which strace counts fsyncs")
+	flags.BoolVar(&o.tracer.delays, "delays", false, fmt.Sprintf("add %v to each fsync and %v to each packet; needs strace, root and a new network namespace", fsyncDelay, hopDelay))
 	flags.IntVar(&o.rounds, "rounds", 3, "run each system `N` times, and report the median")
 	flags.DurationVar(&o.duration, "duration", 5*time.Second, "run each open-ended workload for this `TIME`")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // package flag has printed the help
@@ -69,6 +70,23 @@ func run(ctx context.Context, args []string) error {
 	if err := o.check(flags.Args()); err != nil {
 		return err
 	}
+	if o.tracer.delays {
+		return o.runDelayed(ctx)
+	}
+	return o.run(ctx)
+}
+
+// runDelayed is like run, with slower disks and a slower network.
+func (o options) runDelayed(ctx context.Context) error {
+	if o.tracer.strace = newTracer().strace; o.tracer.strace == "" {
+		return errors.New("-delays needs strace; install it")
+	}
+	stop, err := delayPackets(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	o.fsyncs = false
 	return o.run(ctx)
 }
 
@@ -117,6 +135,13 @@ func (o options) run(ctx context.Context) error {
 		return err
 	}
 	for round := range o.rounds {
+		if o.tracer.delays {
+			floor, err := o.measureFloor(ctx)
+			if err != nil {
+				return err
+			}
+			r.FloorMs = append(r.FloorMs, floor)
+		}
 		for i := range o.systems { // each round starts with a different system
 			id := o.systems[(i+round)%len(o.systems)]
 			s := allSystems[slices.Index(names(allSystems), id)]

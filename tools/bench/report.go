@@ -33,6 +33,8 @@ type report struct {
 	// Traced holds the results of the separate runs that count fsyncs with strace. Tracing distorts
 	// their timings.
 	Traced []result `json:"traced"`
+	// FloorMs holds the time of one fsync and two round trips in each round of a run with delays.
+	FloorMs []float64 `json:"floor_ms,omitempty"`
 }
 
 // machine describes the machine that ran the benchmark.
@@ -67,6 +69,9 @@ func newReport(o options) (*report, error) {
 
 // command returns the command line that repeats the run.
 func (o options) command() string {
+	if o.tracer.delays {
+		return fmt.Sprintf("make bench-delays ROUNDS=%d DURATION=%s", o.rounds, o.duration)
+	}
 	line := fmt.Sprintf("make bench-peers ROUNDS=%d DURATION=%s", o.rounds, o.duration)
 	if len(o.systems) < len(allSystems) {
 		line += " SYSTEMS=" + strings.Join(o.systems, ",")
@@ -155,6 +160,10 @@ func (r *report) table() string {
 		if why := r.Skipped[s.name]; why != "" {
 			fmt.Fprintf(&b, "%s was skipped: %s.\n", s.title, why)
 		}
+	}
+	if n := len(r.FloorMs); n > 0 {
+		fmt.Fprintf(&b, "With %v added to each fsync and %v to each packet, one fsync and two round trips take %.2f ms.\n",
+			fsyncDelay, hopDelay, slices.Sorted(slices.Values(r.FloorMs))[n/2])
 	}
 	if why := r.Skipped["fsyncs"]; why != "" {
 		fmt.Fprintf(&b, "Fsyncs were skipped: %s.\n", why)

@@ -5,6 +5,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 type tracer struct {
 	strace string // the path of the strace executable
 	dir    string // holds one output file per node
+	delays bool   // adds fsyncDelay to each fsync
 }
 
 // newTracer returns a tracer, the zero value if strace is not installed.
@@ -29,10 +31,14 @@ func (t tracer) begin(name string) []string {
 	if t.strace == "" {
 		return nil
 	}
-	return []string{
+	line := []string{
 		t.strace, "-f", "--seccomp-bpf", "-qq", "-e", "signal=none", "-e", "trace=fsync,fdatasync",
 		"-o", filepath.Join(t.dir, name+".strace"),
 	}
+	if t.delays {
+		line = append(line, "-e", fmt.Sprint("inject=fsync,fdatasync:delay_exit=", fsyncDelay.Microseconds()))
+	}
+	return line
 }
 
 // fsyncs returns the total number of fsyncs by all nodes so far.

@@ -45,8 +45,9 @@ var allSystems = []system{
 	{"postgres", "PostgreSQL", startPostgres},
 }
 
-// peers maps a first argument to the function that runs this program as a node of another system.
-var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-node": serveNATS}
+// peers maps a first argument to the function that runs this program as a child process, such as a
+// node of another system.
+var peers = map[string]func(args []string) error{"etcd-node": serveEtcd, "nats-node": serveNATS, "floor": printFloor}
 
 var (
 	// errMissing means that a system cannot run on this machine.

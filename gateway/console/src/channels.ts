@@ -3,7 +3,7 @@
 
 // Reads the fields of a graph's state, and the writes of its tasks, from a LangGraph checkpoint.
 
-import type { Checkpoint } from "./checkpoint";
+import { type Checkpoint, isCarried } from "./checkpoint";
 import { turnOf } from "./conversation";
 import { type Fields, isFields, Undecoded, word } from "./decode";
 
@@ -27,6 +27,10 @@ export interface GraphState {
   rebuilt: string[];
   /** The tasks that have written since the checkpoint. */
   tasks: TaskWrites[];
+  /** The nodes that the checkpoint's Send packets start. */
+  sends: { node: string }[];
+  /** The path of the parent's task whose writes the checkpoint carries, or "" for none. */
+  carriedPath: string;
 }
 
 /** Reports whether a channel is a field of the state. LangGraph uses its other channels to schedule nodes. */
@@ -37,13 +41,16 @@ export function isField(channel: string): boolean {
 /** Loads all fields and writes of a checkpoint. */
 export async function loadGraphState(checkpoint: Checkpoint): Promise<GraphState> {
   const fields = await loadFields(checkpoint, (name) => isField(name) || name === "__start__" || name === "__previous__");
-  const pasts = checkpoint.parts.filter(({ about }) => about[0] === "past");
+  const pasts = checkpoint.parts.filter((part) => part.about[0] === "past" && !isCarried(part));
+  const sends = await loadSends(checkpoint);
   return {
     id: word(checkpoint.head.id),
     parent: word(checkpoint.head.parent),
     fields: Object.fromEntries(fields),
     rebuilt: [...new Set(pasts.map(({ about }) => about[1] ?? ""))],
-    tasks: await loadWrites(checkpoint, await loadSends(checkpoint)),
+    tasks: await loadWrites(checkpoint, sends),
+    sends,
+    carriedPath: checkpoint.parts.find(isCarried)?.about[5] ?? "",
   };
 }
 
@@ -75,17 +82,22 @@ export async function loadSends(checkpoint: Checkpoint): Promise<{ node: string;
   }));
 }
 
+/**
+ * Decodes the path of a task: "~__pregel_pull, NODE", or "~__pregel_push, INDEX, ..." for a Send. The
+ * path of a task of the functional API begins with "~__pregel_push, ~" and does not contain its name.
+ */
+export function taskAt(path: string, sends: readonly { node: string }[]): Pick<TaskWrites, "node" | "sendIndex"> {
+  const sendIndex = Number(/^~__pregel_push, (\d+)/.exec(path)?.[1] ?? -1);
+  return { node: /^~__pregel_pull, (.*)/s.exec(path)?.[1] ?? sends[sendIndex]?.node ?? "", sendIndex };
+}
+
 /** Loads the writes of a checkpoint, grouped by task. */
 export async function loadWrites(checkpoint: Checkpoint, sends: readonly { node: string }[]): Promise<TaskWrites[]> {
   const parts = checkpoint.parts.filter(({ about }) => about[0] === "write");
   const values = await checkpoint.read(parts);
   const tasks = new Map<string, TaskWrites>();
   parts.forEach(({ about: [, id = "", , channel = "", path = ""] }, i) => {
-    // A path is "~__pregel_pull, NODE", or "~__pregel_push, INDEX, ..." for a Send. The path of a
-    // task of the functional API begins with "~__pregel_push, ~" and does not contain its name.
-    const sendIndex = Number(/^~__pregel_push, (\d+)/.exec(path)?.[1] ?? -1);
-    const node = /^~__pregel_pull, (.*)/s.exec(path)?.[1] ?? sends[sendIndex]?.node ?? "";
-    const task = tasks.get(id) ?? { id, node, sendIndex, writes: [] };
+    const task = tasks.get(id) ?? { id, ...taskAt(path, sends), writes: [] };
     task.writes.push([channel, values[i]]);
     tasks.set(id, task);
   });

@@ -95,6 +95,23 @@ export async function openCheckpoint(start: Uint8Array, size: number, get: Get):
   return { head, parts, read };
 }
 
+/** Reports whether a part is a write of the checkpoint's parent, which the checkpoint carries. */
+export function isCarried({ about }: Part): boolean {
+  return about[0] === "past" && about[1] === "__hawser_carried";
+}
+
+/** Returns a checkpoint with the writes that its child carries, unless it has its own writes. */
+export function withCarried(checkpoint: Checkpoint, child: Checkpoint | undefined): Checkpoint {
+  if (!child || checkpoint.parts.some(({ about }) => about[0] === "write")) return checkpoint;
+  const writes = child.parts.filter(isCarried).map((part) => ({ ...part, about: ["write", ...part.about.slice(2)] }));
+  const read = async (wanted: readonly Part[]) => {
+    const own = await checkpoint.read(wanted.filter((part) => !writes.includes(part)));
+    const carried = await child.read(wanted.filter((part) => writes.includes(part)));
+    return wanted.map((part) => (writes.includes(part) ? carried : own).shift());
+  };
+  return { head: checkpoint.head, parts: [...checkpoint.parts, ...writes], read };
+}
+
 function decode(kind: string, bytes: Uint8Array, sizes: readonly number[] = []): unknown {
   try {
     if (kind === "null") return null;

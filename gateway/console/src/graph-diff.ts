@@ -4,7 +4,7 @@
 // Compares two LangGraph checkpoints field by field.
 
 import type { Difference } from "./api";
-import { type GraphState, isField, isMessage } from "./channels";
+import { type GraphState, isField, isMessage, taskAt } from "./channels";
 import { turnOf } from "./conversation";
 import { isFields, Undecoded } from "./decode";
 
@@ -38,7 +38,8 @@ export function compareGraphStates(before: GraphState, after: GraphState): { dif
       .map(([name, value]) => [`${name}, pending write of ${node || "a task"}`, value] as const),
   );
   for (const [path, value] of pending) compare(`/${path}`, undefined, value);
-  const writers = after.parent === before.id ? [...new Set(before.tasks.map(({ node }) => node).filter(Boolean))] : [];
+  const tasks = [...before.tasks, taskAt(after.carriedPath, before.sends)];
+  const writers = after.parent === before.id ? [...new Set(tasks.map(({ node }) => node).filter(Boolean))] : [];
   const difference: Difference = {
     kind: "json",
     changes: changes.slice(0, maxChanges),

@@ -5,7 +5,7 @@
 
 import { type Agent, fetchJSON, path, type Ref, type Version } from "./api";
 import { isField } from "./channels";
-import { checkpointType, openCheckpoint, rangesOf } from "./checkpoint";
+import { type Checkpoint, checkpointType, openCheckpoint, rangesOf, withCarried } from "./checkpoint";
 import { emptyTask, loadSnapshot, type Snapshot, type Task } from "./graph-tasks";
 import { subgraphPrefix } from "./status";
 
@@ -62,18 +62,26 @@ export type SnapshotCache = Map<string, Snapshot | undefined>;
 interface Stored {
   first: Version;
   last: Version;
+  /** The later version that carries the checkpoint's writes. */
+  carrier: Version | undefined;
 }
 
 /** Loads the steps that led to the newest selected checkpoint. Abandoned branches are left out. */
 export async function loadHistory(query: HistoryQuery, cache: SnapshotCache, signal: AbortSignal): Promise<GraphHistory> {
   const { stored, fork } = await listCheckpoints(query, signal);
   if (cache.size > maxCached) cache.clear();
-  const load = async ({ last }: Stored) => {
-    const key = `${last.agent} ${last.sha256}`;
+  const opened = new Map<Version, Promise<Checkpoint | undefined>>();
+  const open = (version: Version) => {
+    const get = rangesOf(query.namespace, version, signal);
+    const checkpoint = opened.get(version) ?? get(0, firstBytes).then((start) => openCheckpoint(start, version.size, get));
+    opened.set(version, checkpoint);
+    return checkpoint;
+  };
+  const load = async ({ last, carrier }: Stored) => {
+    const key = `${last.agent} ${last.sha256} ${carrier?.sha256}`;
     if (cache.has(key)) return cache.get(key);
-    const get = rangesOf(query.namespace, last, signal);
-    const checkpoint = await openCheckpoint(await get(0, firstBytes), last.size, get);
-    const snapshot = checkpoint && (await loadSnapshot(checkpoint));
+    const checkpoint = await open(last);
+    const snapshot = checkpoint && (await loadSnapshot(withCarried(checkpoint, carrier && (await open(carrier)))));
     cache.set(key, snapshot);
     return snapshot;
   };
@@ -107,6 +115,7 @@ export async function loadHistory(query: HistoryQuery, cache: SnapshotCache, sig
 /** Groups an agent's versions by checkpoint, without the versions that a rollback has undone. */
 async function listCheckpoints({ namespace, agent, limit, upTo, until, from, to }: HistoryQuery, signal: AbortSignal) {
   const stored = new Map<string, Stored>();
+  const carriers = new Map<string, Version>();
   let fork: GraphHistory["fork"];
   let max = upTo ?? Number.POSITIVE_INFINITY;
   for (let pages = 0; pages < maxPages && max > 0 && stored.size <= 2 * limit; pages++) {
@@ -121,9 +130,10 @@ async function listCheckpoints({ namespace, agent, limit, upTo, until, from, to 
       const id = labels.checkpoint ?? "";
       if (origin?.agent === agent) max = Math.min(max, origin.version);
       else if (origin) fork = { origin, checkpoint: id };
+      if (labels.carries && !carriers.has(labels.carries)) carriers.set(labels.carries, version);
       if (!id || (from && id < from) || (to && id >= to)) continue;
       const known = stored.get(id);
-      if (!known) stored.set(id, { first: version, last: version });
+      if (!known) stored.set(id, { first: version, last: version, carrier: carriers.get(id) });
       else if ("source" in labels) known.first = version;
     }
     if (versions.length < pageSize) break;

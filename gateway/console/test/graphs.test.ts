@@ -298,3 +298,30 @@ test("delta channels", () => {
     { role: "user", content: "hi" },
   ]);
 });
+
+// Claim: a step shows the writes that the next checkpoint carries.
+test("carried writes", async () => {
+  const save = (id: string, parent: string, labels: Record<string, string>, values: [unknown[], unknown][]) => {
+    const texts = values.map(([, value]) => JSON.stringify(value));
+    const parts = values.map(([about], i) => [...about, "json", texts[i]?.length]);
+    const head = { format: 1, thread: "carried", ns: "", id, parent, labels, newest: id, last: id, parts };
+    const state = `${JSON.stringify(head)}\n${texts.join("")}`;
+    return saveVersion(hawser, { agent: "carried/t", labels: { ...labels, checkpoint: id, step: id, source: "loop" }, state });
+  };
+  await save("1", "", {}, [
+    [["checkpoint"], {}],
+    [["channel", "__pregel_tasks", 1], [["planner", {}]]],
+  ]);
+  await save("2", "1", { carries: "1" }, [
+    [["checkpoint"], {}],
+    [["channel", "plan", 2], "the whole plan"],
+    [["past", "__hawser_carried", "task", 0, "plan", "~__pregel_push, 0000000000"], "buy nylon"],
+  ]);
+  await visit("agent/carried/t");
+  await (await expand(page, /planner.*changed plan/)).getByText("buy nylon").waitFor();
+  await visit("agent/carried/t?show=changes&at=2");
+  await page.getByText("Written by planner.").waitFor();
+  await visit("agent/carried/t?show=state");
+  await page.locator(".fields").getByText("the whole plan").waitFor();
+  assert.equal(await page.getByText("__hawser_carried").count(), 0);
+});

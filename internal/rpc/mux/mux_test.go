@@ -38,6 +38,8 @@ type node struct {
 	restored [][]byte
 	err      error
 	restores atomic.Int64
+	// announced is the size that a restore passes to CheckResponseSize.
+	announced int64
 	// states are the transaction states that the node sends. begun counts the Transact calls.
 	states []hawser.TxnState
 	begun  atomic.Int64

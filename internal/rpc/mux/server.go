@@ -5,6 +5,7 @@ package mux
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -166,6 +167,16 @@ const (
 
 var errTooLarge = status.New(codes.OutOfRange, "the response is too large for a multiplexed stream; call the method directly")
 
+// CheckResponseSize returns an error if ctx belongs to a multiplexed or local restore, and a response of
+// size bytes is too large for such a call. If the handler returns that error, the client repeats the
+// restore as a direct call.
+func CheckResponseSize(ctx context.Context, size int64) error {
+	if size > MaxResponse && IsMultiplexed(ctx) {
+		return errDirect
+	}
+	return nil
+}
+
 // streamHandlers adapts server-streaming methods to return a single message.
 //
 // A restore returns all its messages merged into one, since most states are small. If the node
@@ -194,7 +205,7 @@ func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.
 			}
 			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // the service was registered with type S
 			switch {
-			case out.size > MaxResponse:
+			case out.size > MaxResponse || errors.Is(err, errDirect):
 				return nil, nil //nolint:nilnil // if the handler returns neither a response nor an error, the client repeats the call without multiplexing
 			case out.whole == nil:
 				return new(A), err

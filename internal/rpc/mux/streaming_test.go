@@ -23,6 +23,9 @@ import (
 
 // Restore answers with a message for each delta in restored.
 func (n *node) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
+	if err := CheckResponseSize(stream.Context(), n.announced); err != nil {
+		return err
+	}
 	n.restores.Add(1)
 	for _, data := range n.restored {
 		if err := stream.Send(&hawserv1.RestoreResponse{Deltas: []*hawserv1.Payload{{Data: data}}}); err != nil {
@@ -42,6 +45,7 @@ func TestLine_Restore(t *testing.T) {
 		err      error
 		options  []grpc.CallOption
 		earlier  bool
+		size     int64
 		// restores is the expected number of handler invocations for two calls. streams is the
 		// expected number of gRPC streams, including the multiplexed one.
 		restores, streams int64
@@ -50,11 +54,12 @@ func TestLine_Restore(t *testing.T) {
 		"two messages":    {restored: [][]byte{short, short}, restores: 2, streams: 1},
 		"a long answer":   {restored: [][]byte{long, long}, restores: 4, streams: 3},
 		"known as long":   {restored: [][]byte{long, long}, options: []grpc.CallOption{Direct()}, restores: 2, streams: 2},
+		"checked as long": {restored: [][]byte{long, long}, size: MaxResponse + 1, restores: 2, streams: 3},
 		"refused":         {err: refusal, restores: 2, streams: 1},
 		"an earlier node": {restored: [][]byte{short}, earlier: true, restores: 2, streams: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := (&node{restored: tt.restored, err: tt.err}).start(true)
+			n := (&node{restored: tt.restored, err: tt.err, announced: tt.size}).start(true)
 			defer n.stop()
 			if tt.earlier {
 				delete(n.exchanges.methods, hawserv1.State_Restore_FullMethodName)

@@ -52,9 +52,10 @@ var kinds = map[string]kind{
 	"stop-one": {targets: one, do: (*injection).stop}, "stop-leader": {targets: leader, do: (*injection).stop},
 	"pause-one": {targets: one, do: (*injection).pause}, "pause-leader": {targets: leader, do: (*injection).pause},
 	"pause-client": {targets: noNodes, do: (*injection).pauseClients}, "kill-client": {targets: noNodes, do: (*injection).killClients},
-	"stall-leader": {targets: leader, do: (*injection).stall},
-	"transfers":    {targets: noNodes, do: (*injection).transfers},
-	"replace-node": {targets: one, do: (*injection).replace, needsService: true},
+	"power-unsynced": {targets: leader, do: (*injection).powerUnsynced},
+	"stall-leader":   {targets: leader, do: (*injection).stall},
+	"transfers":      {targets: noNodes, do: (*injection).transfers},
+	"replace-node":   {targets: one, do: (*injection).replace, needsService: true},
 
 	"clock-one": {targets: one, do: (*injection).jump, isClock: true}, "clock-leader": {targets: leader, do: (*injection).jump, isClock: true},
 	"drift-one": {targets: one, do: (*injection).drift, isClock: true}, "drift-leader": {targets: leader, do: (*injection).drift, isClock: true},

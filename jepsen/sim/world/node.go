@@ -35,7 +35,7 @@ type node struct {
 	clock clock
 	// speed is the rate of the monotonic clock, in percent.
 	speed int
-	// failing is locked by a fault while it makes a sync fail, so that only one such fault affects
+	// failing is locked by a fault while it watches the syncs, so that only one such fault affects
 	// the node at a time.
 	failing sync.Mutex
 
@@ -100,7 +100,6 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	n.cfg.Tuning.Wall = &n.clock
 	if w.location != nil {
 		n.cfg.Backup, n.cfg.AwaitArchive = w.backups.scheduleOf(name), w.number > 0
-		n.cfg.Tuning.OnApply = new(func(index, term uint64, data []byte) { w.applied.Add(index, term, data, goruntime.Now()) })
 		if w.number == 0 {
 			n.cfg.AdminTokenFile = w.backups.credentials().Token
 		}
@@ -153,9 +152,21 @@ func (n *node) boot() (*process, cluster.Config) {
 	cfg := n.cfg
 	if n.world.location != nil {
 		cfg.Backup.To = n.world.place(n.world.location.Bucket, n.cfg.Name, p.killed)
+		cfg.Tuning.OnApply = new(p.recordApplied)
 	}
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
 	return p, cfg
+}
+
+// recordApplied adds an entry to the cluster's committed entries, unless the process was killed. The
+// goroutines of a killed leader can finish a sync on their copy of the disk, and then apply an entry that
+// the real disk has lost.
+func (p *process) recordApplied(index, term uint64, data []byte) {
+	select {
+	case <-p.killed:
+	default:
+		p.world.applied.Add(index, term, data, goruntime.Now())
+	}
 }
 
 // haltTime is the shutdown time that the server allows a node that has halted.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,57 @@ func (h *injection) power(ctx context.Context) {
 		defer h.net.Reset(n.sends)
 	}
 	<-ctx.Done()
+}
+
+// powerUnsynced cuts the leader's power during a sync of its log, when one follower or both have
+// stored the entries. The leader restarts at once, with the shorter log. In the first case that
+// follower is then cut off, so the other two nodes replace the entries.
+func (h *injection) powerUnsynced(ctx context.Context) {
+	n := h.victims[0]
+	if !n.failing.TryLock() {
+		return
+	}
+	defer n.failing.Unlock()
+	defer n.allowExit(halt.Hung)()
+	others := slices.DeleteFunc(all(h), func(o *node) bool { return o == n })
+	isReplaced := h.rng.IntN(4) != 0
+	isolate := func(o *node) (restore func()) {
+		return h.cutBoth(func(a, b netip.Addr) bool { return isReplaced && a == o.ip && h.isNode(b) })
+	}
+	reconnect := isolate(others[0])
+	if !freezeInLogSync(ctx, n.currentDisk()) {
+		reconnect()
+		return
+	}
+	async.Sleep(ctx, between(h.rng, 20*time.Millisecond, 400*time.Millisecond))
+	defer isolate(others[1])()
+	h.net.Reset(n.sends) // drops the entries that are still on their way
+	n.kill(pick(h.rng, simdisk.PowerCut, simdisk.Torn))
+	reconnect()
+	<-ctx.Done()
+}
+
+// freezeInLogSync freezes a disk just before it completes the next sync of the log, and reports whether
+// that happened before ctx ended.
+func freezeInLogSync(ctx context.Context, d *simdisk.Disk) bool {
+	frozen, signal := context.WithCancel(context.WithoutCancel(ctx))
+	defer signal()
+	defer d.Watch(nil)
+	d.Watch(func(change string) {
+		if isLogSync(change) {
+			d.Crash()
+			signal()
+		}
+	})
+	select {
+	case <-frozen.Done():
+	case <-ctx.Done():
+	}
+	return frozen.Err() != nil
+}
+
+func isLogSync(change string) bool {
+	return strings.HasPrefix(change, "sync ") && strings.HasSuffix(change, ".wal")
 }
 
 // pause stops a node's goroutines. Its sockets still accept connections and data, and its clocks
@@ -131,7 +183,7 @@ func (h *injection) syncError(ctx context.Context) {
 	defer d.FailSyncs(0)
 	defer d.Watch(nil)
 	d.Watch(func(change string) {
-		if strings.HasPrefix(change, "sync ") && strings.HasSuffix(change, ".wal") && len(failed) == 0 {
+		if isLogSync(change) && len(failed) == 0 {
 			d.Watch(nil)
 			d.FailSyncs(1)
 			failed <- n.ended()

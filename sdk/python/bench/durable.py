@@ -6,6 +6,7 @@
 ``WORKS`` lists the measurements: ``one`` (a run at a time), ``many`` (``AT_ONCE`` runs at a time), ``answer`` (from an
 answer to the next step) and ``calls`` (round trips and log entries, with one worker and with ``WORKERS``). ``STEPS`` is
 the number of steps of a run. A round of ``one`` has ``RUNS`` runs, and a round of ``many`` or ``calls`` six times as many.
+``WORKS=floor`` is ``one`` with a further row for the same round trips without the package.
 
 DBOS polls its queue and its results every 50 ms here, instead of every second. The CPU times exclude its idle polling.
 """
@@ -13,6 +14,7 @@ DBOS polls its queue and its results every 50 ms here, instead of every second. 
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import os
 import re
@@ -85,6 +87,21 @@ def hawser_engine(workers: int) -> Engine:
         lambda run_id: durable.answer(run_id, "yes", hawser=db),
         lambda: next(counter) - next(reads),
     )
+
+
+def floor_engine(workers: int) -> Engine:
+    """Define runs that only make Hawser's requests. They cannot ask, or run concurrently."""
+    from _run_floor import Floor
+
+    connect = functools.cache(Floor)  # at the first use, because a node closes a connection that sends no request
+    if workers:
+        threading.Thread(target=connect().work, args=[STEPS], daemon=True).start()
+
+    def start(run_id: str, _asks: bool) -> Callable[[], float]:
+        connect().start(run_id)
+        return lambda: connect().result(run_id)
+
+    return Engine(start, lambda _: None)
 
 
 def dbos_engine(workers: int) -> Engine:
@@ -185,19 +202,22 @@ def print_calls() -> None:
 def main() -> None:
     """Run the measurements in ``WORKS``."""
     works = (os.environ.get("WORKS") or "one,many,answer,calls").split(",")
+    if "floor" in works and len(works) > 1:
+        sys.exit("WORKS=floor cannot be combined with other measurements")
     with contextlib.ExitStack() as stack:
         callers: dict[System, Client] = {}
-        for name in ("Hawser", "DBOS") if set(works) - {"calls"} else ():
+        names = ("Hawser", "Floor", "DBOS") if "floor" in works else ("Hawser", "DBOS")
+        for name in names if set(works) - {"calls"} else ():
             system = stack.enter_context(System(name))
-            system.start_hawser() if name == "Hawser" else system.start_postgres()
+            system.start_postgres() if name == "DBOS" else system.start_hawser()
             start(system, name.lower(), 1)
             callers[system] = start(system, name.lower(), 0)
-            callers[system].call("runs", AT_ONCE, AT_ONCE)
+            callers[system].call("runs", AT_ONCE, 1 if name == "Floor" else AT_ONCE)
 
         def runs(count: int, at_once: int) -> Callable[[System], Figures]:
             return lambda system: system.measure(count, lambda: callers[system].call("runs", count, at_once))
 
-        if "one" in works:
+        if "one" in works or "floor" in works:
             compare(f"A run of {STEPS} steps", [*callers], runs(RUNS, 1))
         if "many" in works:
             compare(f"A run of {STEPS} steps, {AT_ONCE} at once", [*callers], runs(6 * RUNS, AT_ONCE))
@@ -209,6 +229,6 @@ def main() -> None:
 
 if __name__ == "__main__":
     if len(sys.argv) > 1:
-        client({"hawser": hawser_engine, "dbos": dbos_engine}[sys.argv[1]](int(sys.argv[2])))
+        client({"hawser": hawser_engine, "floor": floor_engine, "dbos": dbos_engine}[sys.argv[1]](int(sys.argv[2])))
     else:
         main()

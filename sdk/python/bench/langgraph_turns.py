@@ -6,7 +6,8 @@
 ``TURNS`` lists the lengths of the threads, whose earlier turns are passed as one input. ``STEPS`` is the number of
 measured turns. ``WAYS`` lists ``sync`` and ``async``. ``SAVERS`` lists the checkpointers, and the last one is the
 baseline: ``hawser``, ``hawser3`` (three nodes), ``sqlite``, ``postgres``, or ``none`` for LangGraph's own work.
-``floor`` adds only the requests to that work, and needs ``WAYS=sync STORED=0``. ``DURABILITY`` is passed to LangGraph.
+``floor`` adds only the requests to that work, and needs ``WAYS=sync STORED=0``. ``DURABILITY`` is passed to LangGraph,
+and is ``sync`` by default. With ``async``, the scripted nodes outrun the saves, which the nodes of a real agent do not.
 
 The benchmark then runs every turn of a thread of ``STORED`` turns, and prints the stored size. 0 skips that part.
 """
@@ -18,6 +19,7 @@ import contextlib
 import functools
 import os
 import random
+import statistics
 import sys
 import time
 import uuid
@@ -37,6 +39,7 @@ NAMES = {
     "floor": "empty saves",
 }
 WORDS = (Path(__file__).resolve().parents[3] / "docs/operations.md").read_text(encoding="utf-8").split()
+DURABILITY = os.environ.get("DURABILITY") or "sync"
 WARM_UP = 2  # turns before a measurement
 _random = random.Random(1)
 
@@ -128,7 +131,7 @@ class Conversation:
     def talk(self, turns: int) -> None:
         """Run turns on the current thread."""
         graph, config = self._graphs[self._way], {"configurable": {"thread_id": self._thread}}
-        options = {"durability": os.environ.get("DURABILITY") or None} if graph.checkpointer else {}
+        options = {"durability": DURABILITY} if graph.checkpointer else {}
         for _ in range(turns):
             given = {"messages": [*self._input, HumanMessage(text(20))]}
             if self._way == "sync":
@@ -136,6 +139,10 @@ class Conversation:
             else:
                 state = self._loop.run_until_complete(graph.ainvoke(given, config, **options))
             self._input = [] if graph.checkpointer else state["messages"]
+
+    def saves(self) -> int:
+        """Return the number of saves of the current thread, or 0 unless the checkpointer is Hawser's."""
+        return int(self._graphs[self._way].checkpointer.agent(self._thread).show().head) if self._kind.startswith("hawser") else 0
 
     def stored(self) -> int:
         """Return the stored bytes: those of the current thread for Hawser, and those of all threads for a database."""
@@ -149,12 +156,16 @@ class Conversation:
         return int(saver.hawser.agent(f"langgraph/{self._thread}").show().stored_size) if saver else 0
 
 
-def measure_turns(clients: dict[System, Client], way: str, length: int, system: System) -> Figures:
-    """Measure consecutive turns of a new thread. The middle one is turn number ``length``."""
+def measure_turns(clients: dict[System, Client], saves: dict[str, list[float]], way: str, length: int, system: System) -> Figures:
+    """Measure consecutive turns of a new thread, and add their mean number of saves to ``saves``. The middle turn is ``length``."""
     client, steps = clients[system], setting("STEPS", 12)
     client.call("start", way, max(length - WARM_UP - steps // 2, 0))
     client.call("talk", WARM_UP)
-    return system.measure(steps, lambda: client.call("talk", steps))
+    before = client.call("saves")
+    figures = system.measure(steps, lambda: client.call("talk", steps))
+    if before:
+        saves.setdefault(system.name, []).append((client.call("saves") - before) / steps)
+    return figures
 
 
 def compare_sizes(clients: dict[System, Client], turns: int) -> None:
@@ -186,7 +197,11 @@ def main() -> None:
             client.call("talk", WARM_UP)
         for way in (os.environ.get("WAYS") or "sync,async").split(","):
             for length in map(int, (os.environ.get("TURNS") or "10,100,500").split(",")):
-                compare(f"Turn {length}, {way}", list(clients), functools.partial(measure_turns, clients, way, length))
+                saves: dict[str, list[float]] = {}
+                title = f'Turn {length}, {way}, durability="{DURABILITY}"'
+                compare(title, list(clients), functools.partial(measure_turns, clients, saves, way, length))
+                for name, counts in saves.items():
+                    print(f"\n{name}: {statistics.mean(counts):.1f} saves per turn")
         if turns := setting("STORED", 200):
             compare_sizes(clients, turns)
 
@@ -194,6 +209,6 @@ def main() -> None:
 if __name__ == "__main__":
     if len(sys.argv) > 1:
         conversation = Conversation(sys.argv[1])
-        serve({"start": conversation.start, "talk": conversation.talk, "stored": conversation.stored})
+        serve({"start": conversation.start, "talk": conversation.talk, "saves": conversation.saves, "stored": conversation.stored})
         os._exit(0)  # The threads of open connections would keep the process alive.
     main()

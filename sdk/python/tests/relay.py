@@ -43,6 +43,7 @@ class Relay:
         self.delay = 0.0  # seconds for each request
         self.on_request: Callable[[], object] = lambda: None  # called before each request is forwarded
         self.lost = 0  # the number of dropped responses
+        self.role: str | None = None  # replaces the node's Raft-Role; "" removes it
         relay, target = self, urlsplit(node).netloc
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -77,6 +78,10 @@ class Relay:
                     relay.lost += 1
                     self.close_connection = True
                     return None
+                if relay.role is not None:
+                    del answer.headers["Raft-Role"]
+                if relay.role:
+                    answer.headers["Raft-Role"] = relay.role
                 return self.answer(answer.status, dict(answer.headers.items()), data)
 
             def is_abandoned(self) -> bool:

@@ -4,8 +4,10 @@
 """Async agents occupy no thread while they wait."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
+import gc
 import logging
 import resource
 import threading
@@ -16,6 +18,7 @@ from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, durable, testing
 from hawserdb._agents import question
+from hawserdb._client.aio import _finish
 from hawserdb._leases import hold
 from hawserdb._tasks import hang as _hang
 from hawserdb._tasks import scheduler as _scheduler
@@ -229,3 +232,18 @@ def test_stop_iteration_of_a_function_reaches_the_caller(agent):
     agent.save(0)
     with pytest.raises(StopIteration):
         agent.effect("next", lambda: next(iter(())))
+
+
+def test_a_cancelled_wait_that_ends_in_the_last_iteration_of_the_loop_logs_nothing(caplog):
+    outcome = concurrent.futures.Future()
+    outcome.set_running_or_notify_cancel()
+    with contextlib.closing(asyncio.new_event_loop()) as loop:
+        task = loop.create_task(_finish(outcome, None, leave=True))
+        loop.call_soon(task.cancel)
+        loop.run_until_complete(asyncio.wait([task]))
+        outcome.set_exception(asyncio.CancelledError("the scheduler has ended the wait"))
+        loop.stop()
+        loop.run_forever()
+    del outcome, task
+    gc.collect()
+    assert "the scheduler has ended the wait" not in caplog.text

@@ -12,7 +12,7 @@ import pytest
 
 from hawserdb import Invalid
 from hawserdb._transport.http import _target
-from hawserdb._transport.http1 import MAX_HEAD, Response, request_head
+from hawserdb._transport.http1 import MAX_HEAD, Response, message_of, request_head
 
 OK = b"HTTP/1.1 200 OK\r\n"
 CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
@@ -65,7 +65,8 @@ def test_agrees_with_the_standard_library_for_any_split():
     for _ in range(1000):
         data, method = generate(rng)
         got = parse(data, lambda: rng.choice([1, 2, 7, 1000]), method)
-        assert (got.status, got.headers.items(), got.take(), got.keeps_alive) == parse_with_stdlib(data, method), data
+        assert (got.status, message_of(got.lines).items(), got.take(), got.keeps_alive) == parse_with_stdlib(data, method), data
+        assert got.fields == {name.lower(): message_of(got.lines)[name] for name in message_of(got.lines)}
 
 
 def test_damaged_input_gives_the_same_outcome_for_any_split():
@@ -74,7 +75,7 @@ def test_damaged_input_gives_the_same_outcome_for_any_split():
             response = parse(data, lambda: size, method)
         except http.client.HTTPException:
             return None
-        return response.status, response.headers.items(), response.take()
+        return response.status, response.lines, response.take()
 
     rng, rejected = random.Random(2), 0
     for _ in range(2000):

@@ -79,7 +79,7 @@ def test_loads_through_a_proxy_that_makes_tags_weak(hawser: testing.Server, monk
 
     def weakened(*args: Any, **more: Any) -> Answer:
         answer = call(*args, **more)
-        answer.headers.replace_header("ETag", "W/" + answer.headers["ETag"])
+        answer._fields["etag"] = "W/" + answer._fields["etag"]
         return answer
 
     monkeypatch.setattr(Hawser, "call", weakened)

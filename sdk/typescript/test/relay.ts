@@ -18,6 +18,8 @@ export interface Relay extends AsyncDisposable {
   readonly requests: ({ path: string } & IncomingHttpHeaders)[];
   /** The number of executed requests whose response was dropped. */
   lost: number;
+  /** Replaces the node's Raft-Role. */
+  role?: string;
   /** Closes all connections. */
   cut(): void;
 }
@@ -37,6 +39,7 @@ export async function relayTo(node: string): Promise<Relay> {
     }
     const headers = { ...incoming.headers, host: new URL(node).host };
     const onward = request(node + incoming.url, { method: incoming.method ?? "GET", headers }, (found) => {
+      if (relay.role) found.headers["raft-role"] = relay.role;
       if (fault === "lose") {
         relay.lost++;
         found.resume().once("end", () => answer.destroy());
@@ -64,10 +67,10 @@ export async function relayTo(node: string): Promise<Relay> {
 }
 
 /** Returns when the condition holds; fails the test if that takes too long. */
-export async function until(condition: () => unknown | Promise<unknown>): Promise<void> {
-  const end = performance.now() + 30_000;
+export async function until(condition: () => unknown | Promise<unknown>, seconds = 30): Promise<void> {
+  const end = process.uptime() + seconds; // some tests stop performance.now
   while (!(await condition())) {
-    if (performance.now() > end) throw new Error(`it does not come about: ${condition}`);
+    if (process.uptime() > end) throw new Error(`it does not come about: ${condition}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }

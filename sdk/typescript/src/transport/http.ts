@@ -13,6 +13,7 @@ import { parse } from "../codec/state.js";
 import { sleep } from "../tasks/waits.js";
 import { type CredentialSettings, Credentials } from "./credentials.js";
 import { Folder, type FolderSettings } from "./folder.js";
+import { Leader, leaderAttempt, probeTimeout, roleHeader } from "./leader.js";
 import { piece, send } from "./send.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
@@ -81,7 +82,8 @@ export class Transport {
   readonly #folder: Folder | undefined;
   /** Whether all nodes are on this machine. */
   readonly isLocal: boolean;
-  #best = 0; // index of the node to try first, normally the one that responded last
+  #best = 0; // index of the usual node, which changes when it fails
+  readonly #leader = new Leader();
   #hasResponse = false; // whether any node has ever sent an HTTP response
   /**
    * The value of the header `Cluster-Id`: the cluster that responded first, or its replacement. The
@@ -132,12 +134,19 @@ export class Transport {
     const minLimit = Math.min(timeout / 4, minAttempt);
     const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
     const carries = restores || (call.body?.length ?? 0) > piece;
+    const isSave = call.write && call.body !== undefined && /^(state\/|append\/|save-)/.test(path);
+    const seeksLeader = isSave && this.#urls.length > 1 && !carries && !call.wait;
+    const hasTime = Math.min(timeout, call.attempt ?? firstAttempt) > 2 * leaderAttempt;
+    // The leader gets one short attempt, with the number 0, before the usual node.
+    const leader = seeksLeader && hasTime && this.#leader.index !== this.#best ? this.#leader.index : undefined;
+    let spent = 0; // the ms of that attempt, which shorten the next attempt so that failover takes no longer
+    const start = performance.now();
     let sent = 0;
     let pause = minBackoff;
     const notBefore = new Map<number, number>(); // maps a node's index to the time at which its Retry-After ends
     const foreign = new Set<number>(); // the nodes that belong to another cluster
     let refusal: HawserError | undefined; // the last error from a node of another cluster
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = leader === undefined ? 1 : 0; ; attempt++) {
       const pin = this.cluster;
       if (this.#folder) {
         const began = performance.now();
@@ -152,13 +161,14 @@ export class Transport {
         // Accept a new local cluster, as after a restart of `hawser dev`.
         headers["Cluster-Id"] = isReplaced ? `${pin}; or-newer` : pin;
       }
-      const { place } = this.#nextNode(notBefore);
+      const place = attempt === 0 ? (leader as number) : this.#nextNode(notBefore).place;
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
       let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : minLimit); // a retried long poll gets its full wait
-      if (this.#urls.length > 1) {
+      if (attempt === 0) limit = leaderAttempt;
+      else if (this.#urls.length > 1) {
         const round = Math.floor((attempt - 1) / this.#urls.length);
-        limit = Math.min(limit, first * 2 ** round + extra);
+        limit = Math.min(limit, first * 2 ** round + extra - spent);
       }
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
@@ -183,8 +193,14 @@ export class Transport {
       // timeout. Without that deduction, a transfer that keeps failing could be retried forever.
       if (call.timeout === undefined) end += Math.max(idleTimeout.lasted - timeout / 4, 0);
       this.#hasResponse ||= error?.cause === undefined;
+      if (answer && seeksLeader) {
+        const role = answer.headers.get(roleHeader) ?? "";
+        if (this.#leader.observe(place, role)) void this.#searchLeader(place, role);
+      }
       if (answer) return answer;
       if (error.retry === "never") throw error;
+      this.#leader.drop(place);
+      spent = attempt === 0 ? Math.min(performance.now() - start, limit) : 0;
       if (reached && error.retry === "same-id") sent++;
       if (error.code === "wrong_cluster") {
         foreign.add(place);
@@ -193,7 +209,7 @@ export class Transport {
       if (delay) notBefore.set(place, performance.now() + delay);
       if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
       let rest = 0;
-      if (attempt % this.#urls.length === 0 || (error.retry === "backoff" && reached)) {
+      if ((attempt > 0 && attempt % this.#urls.length === 0) || (error.retry === "backoff" && reached)) {
         rest = pause * (0.5 + Math.random() / 2);
         pause = Math.min(2 * pause, maxBackoff);
       }
@@ -212,6 +228,19 @@ export class Transport {
       await sleep(rest, call.signal);
       end += Math.max(performance.now() - next, 0);
     }
+  }
+
+  /** Asks the other nodes for their roles. No call waits for the search, and it never fails. */
+  async #searchLeader(follower: number, role: string): Promise<void> {
+    const wanted = role.replace("follower", "leader"); // a deposed leader reports an earlier term
+    const probes = this.#urls.map(async (url, index) => {
+      if (index === follower) return;
+      const headers = { ...this.#credentials.headers(), "Cluster-Id": this.cluster };
+      const timeout = new IdleTimeout(probeTimeout, undefined, 0);
+      const { answer } = await exchange(url, "HEAD", "/v1/openapi.json", headers, {}, timeout, this.#credentials);
+      if (answer?.headers.get(roleHeader) === wanted) this.#leader.index = index;
+    });
+    await Promise.allSettled(probes);
   }
 
   /**

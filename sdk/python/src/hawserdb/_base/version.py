@@ -32,7 +32,7 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
     for key, value in labels.items():
         if not isinstance(key, str) or not isinstance(value, str):
             raise TypeError(f"label {key!r} is {value!r}: label names and values must be strings")
-    return {"Hawser-Label": ", ".join(_label_text(key, value) for key, value in labels.items())}
+    return {"Hawser-Label": ", ".join(map(_label_text, labels, labels.values()))}
 
 
 def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:

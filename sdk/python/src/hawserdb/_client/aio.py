@@ -80,15 +80,18 @@ async def _call(function: Callable[..., T], *args: Any, always: bool = False) ->
 
 async def _finish(outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False) -> T:
     """Await work of another thread. A cancellation calls ``stop``, and waits until the work has ended unless ``leave``."""
-    waiter = asyncio.wrap_future(outcome)
     try:
-        return await asyncio.shield(waiter)
+        # A cancellation ends only the wrapper, because ``outcome`` is running. A wrapper that outlived this call could get
+        # the work's error just before the loop stops, and asyncio would log that error as never retrieved.
+        return await asyncio.wrap_future(outcome)
     except asyncio.CancelledError:
-        waiter.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
         if stop:
             await _call(stop, always=True)
         if not leave:
-            await asyncio.wait([waiter])
+            ended: concurrent.futures.Future[object] = concurrent.futures.Future()
+            ended.set_running_or_notify_cancel()
+            outcome.add_done_callback(ended.set_result)
+            await asyncio.wrap_future(ended)
         raise
 
 

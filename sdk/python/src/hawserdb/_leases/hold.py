@@ -252,7 +252,7 @@ class Hold:
             self._db._clock.observe(grant.get("time_ms"), sent_at)  # nodes before 0.4.0 do not report the time here
             self._share(DUE, self._due)
             if grant["granted"] and self.left > 0 and not self._released:  # otherwise another process may be the owner by now
-                self._grant, self.fence, self._seen = grant, grant["fence"], answer.headers.get("Hawser-Seen")
+                self._grant, self.fence, self._seen = grant, grant["fence"], answer._fields.get("hawser-seen")
                 return
             late += grant["granted"]
             if late >= MAX_LATE_GRANTS and not remaining:

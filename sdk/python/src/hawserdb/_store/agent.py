@@ -12,7 +12,7 @@ import hashlib
 import json
 import logging
 import math
-import secrets
+import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -246,7 +246,7 @@ class Agent:
         delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
         if delta is None:
             return self._write("PUT", data, headers, overwrite)
-        headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
+        headers = {**headers, "Idempotency-Key": os.urandom(16).hex()}
         try:
             kinds = {"Content-Type": _delta.CONTENT_TYPE, "Hawser-Content-Type": headers["Content-Type"]}
             # However short the delta is, the node restores the base and rebuilds the whole state.
@@ -267,10 +267,8 @@ class Agent:
         query: Mapping[str, str] | None = None,
     ) -> Answer:
         """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
-        condition = self._condition()
-        if overwrite:
-            condition = self._latest()
-        key = headers.get("Idempotency-Key") or secrets.token_hex(16)
+        condition = self._latest() if overwrite else self._condition()
+        key = headers.get("Idempotency-Key") or os.urandom(16).hex()
         all_headers = {"Idempotency-Key": key, **headers, **condition, **self._fence(), **self._claim_headers}
         if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
             return cast("Answer", self._batcher.send(method, path + self.name, query, all_headers, data))
@@ -288,7 +286,7 @@ class Agent:
         fence = self._fence()
         return {**part, "fence": fence["Hawser-Fence"]} if fence else part
 
-    def _at(self, head: int, seen: str, state: bytes = b"") -> None:
+    def _at(self, head: int, seen: str | None, state: bytes = b"") -> None:
         """Record the version on which the next save builds, and its state if known."""
         self.head, self._seen, self._lost = head, seen, None
         self._cache.keep(head, state, may_search=self._may_search(state))
@@ -308,7 +306,7 @@ class Agent:
 
     def _made(self, answer: Answer, state: bytes = b"") -> Version:
         version = Version.of(answer.json())
-        self._at(version.number, answer.headers["Hawser-Seen"], state)
+        self._at(version.number, answer._fields.get("hawser-seen"), state)
         return version
 
     @overload
@@ -374,13 +372,13 @@ class Agent:
             raise
         if answer.status == 304:
             raise Unchanged
-        number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
+        number = int(answer._fields["etag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
-        if f"sha-256=:{digest}:" != answer.headers["Repr-Digest"]:
+        if f"sha-256=:{digest}:" != answer._fields.get("repr-digest"):
             raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
-        state = read(answer.body, answer.headers["Content-Type"])
+        state = read(answer.body, answer._fields.get("content-type", ""))
         if not query:
-            self._at(number, answer.headers["Hawser-Seen"], answer.body)
+            self._at(number, answer._fields.get("hawser-seen"), answer.body)
         return state
 
     def show(self) -> AgentInfo:
@@ -494,7 +492,7 @@ class Agent:
         """
         new = self._db.agent(name)
         body = json.dumps({"from": {"agent": self.name, "version": version or 0}}).encode()
-        headers = {"Hawser-Instance": self._db.instance, "Idempotency-Key": secrets.token_hex(16)}
+        headers = {"Hawser-Instance": self._db.instance, "Idempotency-Key": os.urandom(16).hex()}
         new._made(self._db.call("POST", "fork/" + new.name, headers=headers, body=body, write=True))
         return new
 

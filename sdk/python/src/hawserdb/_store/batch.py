@@ -23,7 +23,7 @@ MAX_DELAY = 0.02  # seconds for which a save waits for the request before it
 class Saved:
     """The result of one save of a request. It can be read like the response to a single save."""
 
-    headers: Mapping[str, str]
+    _fields: Mapping[str, str]
     version: Any
 
     def json(self) -> Any:
@@ -54,6 +54,14 @@ class SaveBatcher:
 
     def send(self, method: str, path: str, query: Mapping[str, str] | None, headers: Mapping[str, str], body: bytes) -> Any:
         """Send a save with an idempotency key, and return the response or raise the error, as :meth:`Hawser.call` does."""
+        with self._lock:
+            is_alone = not self._in_flight and not self._waiting
+            self._in_flight += is_alone
+        if is_alone:
+            try:
+                return self._db.call(method, path, query=query, headers=headers, body=body, write=True)
+            finally:
+                self._finish([])
         route, _, agent = path.partition("/")
         save = _Save({"agent": agent, "size": len(body), "headers": headers}, body)
         batch = self._join(save, query if route == "append" else None)
@@ -67,7 +75,7 @@ class SaveBatcher:
                 self._finish(batch)
         result = save.result or {}
         if "version" in result:
-            return Saved({"Hawser-Seen": result["seen"]}, result["version"])
+            return Saved({"hawser-seen": result["seen"]}, result["version"])
         if result and result["problem"]["retry"] == "never":
             raise from_problem(result["problem"])
         try:
@@ -79,10 +87,6 @@ class SaveBatcher:
 
     def _join(self, save: _Save, append: Mapping[str, str] | None) -> list[_Save]:
         """Return the saves that the caller must send, or an empty list after another thread has sent the caller's save."""
-        with self._lock:
-            if not self._in_flight and not self._waiting:
-                self._in_flight += 1
-                return [save]
         if append:
             save.head["append"] = query_string(append)
         save.signal.acquire()

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from .._base.errors import HawserError
 from .._base.monotonic import now
 
-TEST_CLOCK = "Test-Clock"  # the response header of a node with a test clock: its time in ms since 1970
+TEST_CLOCK = "test-clock"  # the response header of a node with a test clock: its time in ms since 1970
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
 READ_TIMEOUT = 5.0  # seconds for one read of a test clock
 POLL = 0.2  # seconds between two reads of a test clock during a wait

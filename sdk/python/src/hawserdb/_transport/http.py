@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import http.client
 import json
 import math
@@ -17,7 +18,7 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, quote_plus, urlencode
@@ -27,13 +28,14 @@ from .._base.monotonic import now
 from .._base.retry_after import delay_in
 from .._base.setting import variable
 from .._tasks.waits import Notifier, Wait, block, can_suspend
+from . import leader as _leader
 from . import pin as _pin
 from .clock import TEST_CLOCK, ClusterClock
 from .credentials import Credentials
 from .endpoint import DEFAULT_URL as DEFAULT_URL
 from .endpoint import Endpoint, receive, shut_down
 from .folder import Folder, Node
-from .http1 import Response, request_head
+from .http1 import Response, message_of, request_head
 from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
@@ -43,18 +45,26 @@ MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
 _NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
 HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
-_PLAIN_QUERY = re.compile(r"[A-Za-z0-9_.~-]*")  # text that needs no escaping in a URL
+_SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
+_UNGUARDED = contextlib.nullcontext()
+_PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a query parameter that needs no escaping
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
 
 
-@dataclass(frozen=True)
+@dataclass
 class Answer:
     """The response of a node."""
 
     status: int
-    headers: http.client.HTTPMessage
+    _lines: Sequence[str]
+    _fields: Mapping[str, str]  # the headers by their names in lower case; much cheaper to read than ``headers``
     body: bytes
     stream: Stream | None = None
+
+    @functools.cached_property
+    def headers(self) -> http.client.HTTPMessage:
+        """The headers."""
+        return message_of(self._lines)
 
     def json(self) -> Any:
         """Return the body as JSON."""
@@ -128,7 +138,8 @@ class Transport:
         self.is_local = all(endpoint.is_local for endpoint in self._endpoints)
         self._timeout = timeout
         self._credentials = credentials
-        self._preferred = 0  # index of the endpoint that answered last
+        self._preferred = 0  # index of the usual endpoint, which changes when it fails
+        self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._closes = 0  # the number of calls of close
         self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
@@ -214,6 +225,11 @@ class Transport:
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
+        seeks_leader = (
+            write and len(self._endpoints) > 1 and path.startswith(_SAVES) and body is not None and not (is_transfer or wait)
+        )
+        leader = self._leader.index if seeks_leader else None  # gets one short attempt before the usual endpoint
+        spent = 0.0  # the seconds of that attempt, which shorten the next attempt so that failover takes no longer
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
@@ -232,7 +248,11 @@ class Transport:
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
             if len(self._endpoints) > 1:
-                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
+                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent)
+            is_shortcut = False
+            if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
+                index, limit, is_shortcut = leader, _leader.ATTEMPT, True
+            leader = None
             if write and sent:
                 all_headers["Hawser-Attempt"] = str(sent + 1)
             if is_transfer:
@@ -248,12 +268,16 @@ class Transport:
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
-                self.clock.observe_header(error.headers.get(TEST_CLOCK), sent_at)
+                self.clock.observe_header(error._fields.get(TEST_CLOCK), sent_at)
+                if seeks_leader and self._leader.observe(index, exchange.role):
+                    self._search_leader(index, exchange.role, closes)
                 return error
             if error.retry == "never" or (interrupt and interrupt.fired.is_set()):
                 raise error
             sent += exchange.sent and error.retry == "same-id"
-            attempts += 1
+            attempts += not is_shortcut
+            spent = min(now() - sent_at, limit) if is_shortcut else 0
+            self._leader.drop(index)
             if error.code == "wrong_cluster":
                 foreign.add(index)
             if error.code == "wrong_cluster" or isinstance(error.__cause__, ssl.SSLCertVerificationError):
@@ -262,7 +286,7 @@ class Transport:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
                 self._preferred = (index + 1) % len(self._endpoints)
-            if attempts % len(self._endpoints) == 0 or (error.retry == "backoff" and exchange.sent):
+            if (attempts % len(self._endpoints) == 0 and not is_shortcut) or (error.retry == "backoff" and exchange.sent):
                 sleep = pause * random.uniform(0.5, 1)  # noqa: S311
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
@@ -280,6 +304,25 @@ class Transport:
                 raise final
             if await _sleep(sleep, interrupt):
                 raise error
+
+    def _search_leader(self, follower: int, role: str, closes: int) -> None:
+        """Ask the other endpoints for their roles in the background, so that an unreachable node delays no call."""
+        wanted = role.replace("follower", "leader")  # a deposed leader reports an earlier term
+        probes = {index: _Exchange(one, _leader.PROBE_TIMEOUT) for index, one in enumerate(self._endpoints) if index != follower}
+
+        def search() -> None:
+            with contextlib.suppress(HawserError):  # an ordinary call reports unreadable credentials
+                headers = {**self._credentials.headers(), _pin.HEADER: self._pin.value}
+                for index, probe in probes.items():
+                    if closes != self._closes:
+                        return
+                    block(probe.run("HEAD", "/v1/openapi.json", None, headers, _leader.PROBE_TIMEOUT))
+                    if probe.role == wanted:
+                        self._leader.index = index
+                        return
+
+        with contextlib.suppress(RuntimeError):  # the process is exiting, or has reached its thread limit
+            threading.Thread(target=search, name="hawserdb leader", daemon=True).start()
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
         """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
@@ -350,10 +393,12 @@ def query_string(query: Mapping[str, Any]) -> str:
     """Encode query parameters. urllib is slow, so it gets only the parts that need escaping."""
     fields = []
     for key, value in query.items():
-        if type(value) not in (str, int) or type(key) is not str or not _PLAIN_QUERY.fullmatch(key):
+        if type(value) not in (str, int) or type(key) is not str:
             fields.append(urlencode({key: value}, doseq=True))
         else:
-            fields.append(f"{key}={text if _PLAIN_QUERY.fullmatch(text := str(value)) else quote_plus(text)}")
+            fields.append(
+                text if _PLAIN_FIELD.fullmatch(text := f"{key}={value}") else f"{quote_plus(key)}={quote_plus(str(value))}"
+            )
     return "&".join(filter(None, fields))
 
 
@@ -379,6 +424,7 @@ class _Exchange:
         self._transfer: Transfer | None = None
         self.sent = False
         self.cluster: str | None = None  # the cluster that the response names
+        self.role = ""  # the role that a successful response reports
         self.delay = 0.0  # seconds that an error response asks the caller to wait
         self.duration = 0.0  # seconds during which the transfer of a state made progress
 
@@ -390,13 +436,14 @@ class _Exchange:
         try:
             sock = self._endpoint.acquire(connect_timeout, self._interrupt.attempt if self._interrupt else None)
             answer = await self._exchange(sock, Response(method), head, body or b"", headers)
-        except (OSError, http.client.HTTPException) as cause:
+        except (OSError, http.client.HTTPException, UnicodeError) as cause:  # the last is for a host name such as "a..b"
             kind = OutcomeUnknown if self.sent else Unavailable
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
             error.__cause__ = cause
             return error
-        self.cluster = answer.headers.get(_pin.HEADER)
+        self.cluster = answer._fields.get("cluster-id")
         if _is_result(answer):
+            self.role = answer._fields.get(_leader.HEADER, "")
             return answer
         self.delay = _delay_of(answer)
         return _error_of(answer)
@@ -409,12 +456,12 @@ class _Exchange:
             self.sent = True
             if "Progress-Id" in headers:
                 self._transfer = Transfer(sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
-            with self._interrupt.attempt(sock) if self._interrupt else contextlib.nullcontext():
+            with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
                 is_sent = self._send(sock, head, body)
                 while not response.status:
                     response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
             if self._stream and response.status == 200:
-                return Answer(200, response.headers, b"", Stream(sock, response, self._stream))
+                return Answer(200, response.lines, response.fields, b"", Stream(sock, response, self._stream))
             while not response.is_complete:
                 response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
         except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
@@ -427,7 +474,7 @@ class _Exchange:
             self._endpoint.release(sock, self._generation)
         else:
             sock.close()
-        return Answer(response.status, response.headers, response.take())
+        return Answer(response.status, response.lines, response.fields, response.take())
 
     def _send(self, sock: socket.socket, head: bytes, body: bytes) -> bool:
         """Send a request, and report whether all of it was sent."""
@@ -460,15 +507,14 @@ def _is_result(answer: Answer) -> bool:
     """Report whether a response is a node's successful result, and not an error or a proxy's page."""
     if answer.status in (204, 304):
         return True
-    kind = answer.headers.get("Content-Type", "")
-    return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _CONTENT_TYPES)
+    return answer.status < 300 and ("hawser-seen" in answer._fields or answer._fields.get("content-type") in _CONTENT_TYPES)
 
 
 def _delay_of(answer: Answer) -> float:
     """Return the seconds that an error response asks the caller to wait."""
-    delay = delay_in({name.lower(): str(value) for name, value in answer.headers.items()}) or 0
+    delay = delay_in(answer._fields) or 0
     # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= MAX_BACKOFF else delay
+    return 0 if answer.status == 503 and "hawser-error" in answer._fields and delay <= MAX_BACKOFF else delay
 
 
 def _error_of(answer: Answer) -> HawserError:
@@ -479,7 +525,7 @@ def _error_of(answer: Answer) -> HawserError:
             return from_problem(problem)
     except ValueError:
         pass
-    code, _, rest = answer.headers.get("Hawser-Error", "").partition("; retry=")
+    code, _, rest = answer._fields.get("hawser-error", "").partition("; retry=")
     if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
     text = answer.body[:200].decode("utf-8", "replace")

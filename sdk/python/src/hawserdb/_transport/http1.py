@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import functools
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from http.client import BadStatusLine, HTTPException, HTTPMessage, IncompleteRead, RemoteDisconnected
 from typing import Any
 
@@ -15,7 +15,7 @@ from .._base.errors import Invalid
 
 MAX_HEAD = 256 << 10  # bytes of all heads of a response, including interim responses and trailers
 MAX_HEADERS = 256
-MAX_CACHED_LINE = 128  # characters of the longest header line whose parsed form is cached
+MAX_CACHED_HEAD = 4096  # characters of the longest head whose parsed lines are cached
 MAX_CHUNK_LINE = 4096  # bytes of a chunk's size and extensions
 
 _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
@@ -30,7 +30,9 @@ _FRAMING = frozenset(("content-length", "transfer-encoding", "connection"))
 def request_head(method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None) -> bytes:
     """Return the head of a request whose body has ``length`` bytes. Raise ValueError if a field would break the framing."""
     template = _request_template(method, tuple(headers), length is not None)
-    values = [value.decode(errors="surrogateescape") if isinstance(value, bytes) else f"{value}" for value in headers.values()]
+    values = [*headers.values()]
+    if {*map(type, values)} != {str}:
+        values = [value.decode(errors="surrogateescape") if isinstance(value, bytes) else f"{value}" for value in values]
     text = "".join(values)
     if not text.isprintable():
         for name, value in zip(headers, values, strict=True):
@@ -71,7 +73,10 @@ class Response:
     def __init__(self, method: str) -> None:
         self.status = 0
         """The status code, or 0 until the head is complete."""
-        self.headers = HTTPMessage()
+        self.lines: Sequence[str] = ()
+        """The header lines, for :func:`message_of`."""
+        self.fields: dict[str, str] = {}
+        """The first value of each header, by its name in lower case."""
         self.is_complete = False
         self.keeps_alive = False
         """Whether the connection can carry another request after the complete response."""
@@ -131,28 +136,29 @@ class Response:
         return end.end()
 
     def _parse_headers(self, text: str) -> dict[str, str]:
-        """Store the headers, and return those that determine the framing, in lower case."""
+        """Store the headers, and return them with the differing values of a repeated framing header joined."""
         lines = text.split("\n") if text else []
         if len(lines) > MAX_HEADERS:
             raise HTTPException(f"the response has more than {MAX_HEADERS} headers")
         if "\n " in text or "\n\t" in text:
             lines = _unfold(lines)
+        self.lines = lines
+        self.fields = dict(map(_cached_field if len(text) <= MAX_CACHED_HEAD else _field, lines[::-1]))
+        if len(self.fields) == len(lines):
+            return self.fields
         framing: dict[str, str] = {}
-        store = self.headers.set_raw
-        for line in lines:
-            name, value, key = (_short_field if len(line) <= MAX_CACHED_LINE else _field)(line)
-            store(name, value)
-            if key:
+        for key, value in map(_field, lines):
+            if key in _FRAMING:
                 value = value.lower()
                 framing[key] = value if framing.get(key, value) == value else f"{framing[key]},{value}"
         return framing
 
     def _begin_body(self, status: int, framing: Mapping[str, str], *, is_old: bool) -> None:
-        connection = framing.get("connection", "")
+        connection = framing.get("connection", "").lower()
         self.keeps_alive = "close" not in connection and (not is_old or "keep-alive" in connection)
         if status in (204, 304) or self._method == "HEAD":
             self.is_complete = True
-        elif (coding := framing.get("transfer-encoding", "identity")) != "identity":
+        elif (coding := framing.get("transfer-encoding", "identity").lower()) != "identity":
             if coding != "chunked":
                 raise HTTPException(f"the response has the unsupported transfer encoding {coding[:40]!r}")
             self._state = Response._chunk_size
@@ -219,16 +225,23 @@ def _unfold(lines: list[str]) -> list[str]:
     return joined
 
 
-def _field(line: str) -> tuple[str, str, str]:
-    """Return a header's name and value. The third item is the name in lower case if the header affects the framing, or ""."""
+def message_of(lines: Sequence[str]) -> HTTPMessage:
+    """Return the header lines of a response in the form of http.client."""
+    message = HTTPMessage()
+    for line in lines:
+        message.set_raw(line.partition(":")[0], _field(line)[1])
+    return message
+
+
+def _field(line: str) -> tuple[str, str]:
+    """Return a header's name in lower case, and its value."""
     name, colon, value = line.partition(":")
     if not colon:
         raise HTTPException("a header of the response has no colon")
-    key = name.lower()
-    return name, value.strip(" \t\r"), key if key in _FRAMING else ""
+    return name.lower(), value.strip(" \t\r")
 
 
-_short_field = functools.lru_cache(256)(_field)  # most lines are the same in every response
+_cached_field = functools.lru_cache(256)(_field)  # most lines are the same in every response
 
 
 def _line(data: bytes, at: int, limit: int) -> tuple[bytes, int]:

@@ -139,7 +139,7 @@ class Appender:
         }
         try:
             answer = agent._write("POST", tail, headers, path="append/", query=query)
-            agent._at(answer.json()["version"], answer.headers["Hawser-Seen"])
+            agent._at(answer.json()["version"], answer._fields.get("hawser-seen"))
         except OutcomeUnknown:
             agent._lost = _UnconfirmedSave(agent.head, state.digest().hex(), labels, "", messages)
             raise

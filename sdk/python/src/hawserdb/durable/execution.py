@@ -391,11 +391,17 @@ class Execution:
     @contextlib.contextmanager
     def attempt(self, key: str, limit: float) -> Iterator[Attempt]:
         """Register an attempt for the duration of a block."""
-        attempt = Attempt(self, key, self.now(), self.now() + limit)
+        began = self.now()
+        attempt = Attempt(self, key, began, began + limit)
         self._toggle(attempt)
         try:
-            with self.journal.claim.running.attempt(), setting(inside, attempt), setting(previous, ""):
-                yield attempt
+            with self.journal.claim.running.attempt():
+                outer, before = inside.set(attempt), previous.set("")
+                try:
+                    yield attempt
+                finally:
+                    previous.reset(before)
+                    inside.reset(outer)
         finally:
             self._toggle(attempt)
             if attempt.output:

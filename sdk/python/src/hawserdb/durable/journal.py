@@ -436,8 +436,11 @@ class Journal:
 
     def _encode_last(self) -> bytes:
         fields = {name: value for name, value in self.about.copy().items() if name not in STABLE}
-        if len(fields) == 1 and "starts" in fields and not self._changed_children:  # the usual case, twice per step
-            return b'{"starts":%d}' % fields["starts"]
+        if not self._changed_children:  # the usual cases, twice per step
+            if (names := [*fields]) == ["starts"]:
+                return b'{"starts":%d}' % fields["starts"]
+            if names == ["binds", "starts"] and fields["binds"] is True:
+                return b'{"binds":true,"starts":%d}' % fields["starts"]
         return encode(fields | {"children": self._changed_children} if "children" in fields or self._changed_children else fields)
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:

@@ -10,6 +10,7 @@ has approved the checkpoints that existed before it, and none of its own.
 
 from __future__ import annotations
 
+import threading
 from typing import cast
 
 from langchain_core.runnables import RunnableConfig
@@ -17,6 +18,7 @@ from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from ._run import Run
+from ._thread import HeldWrites
 from .compat import NULL_TASK, PRIVATE_PREFIX, RESUME_MAP, Loop, Progress
 from .place import Place
 from .record import Record
@@ -24,6 +26,7 @@ from .record import Record
 SCOPE = PRIVATE_PREFIX + "hawser_scope"  # the key in a run's config
 REQUEST = "request"  # the label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph
 BREAKPOINT = "breakpoint"  # the label of a checkpoint that follows a node in interrupt_after
+WRITES_WAIT = 0.02  # seconds that a checkpoint waits for the writes that it has overtaken
 
 
 class Scope:
@@ -34,7 +37,28 @@ class Scope:
         self.run, self.place = run, place
         self._is_unapproved: bool = bool(parent and parent._is_unapproved)  # whether the request has saved the first checkpoint
         self.progress = Progress(loop)
+        self.newest = ""
+        """The id of the last checkpoint that this call has passed to the saver."""
+        self.held: HeldWrites | None = None
+        """The writes that wait for the next checkpoint."""
+        self._written = ""  # the greatest id of a checkpoint for which writes have arrived
+        self._has_written = threading.Condition()
         loop.configure(SCOPE, self)
+
+    def on_writes(self, id: str) -> None:  # noqa: A002
+        """Record that the writes of a task are queued for a checkpoint."""
+        with self._has_written:
+            self._written = max(self._written, id)
+            self._has_written.notify_all()
+
+    def wait_for_writes(self, parent: str | None) -> None:
+        """Wait for the first writes of the step after ``parent``, which has ended.
+
+        LangGraph submits them before the next checkpoint, but to another thread. Late writes would cost up to two more saves.
+        """
+        if parent and parent == self.newest:
+            with self._has_written:
+                self._has_written.wait_for(lambda: self._written >= parent, WRITES_WAIT)
 
     def labels(self, metadata: CheckpointMetadata) -> dict[str, str]:
         """Return the labels for a checkpoint of this graph."""

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
-from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
+from .._base.errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable, VersionGone
 from .._base.tags import Tagging
 from .._store.agent import Agent, Client, Unchanged, time_for
 from .._tasks.waits import Wait
@@ -20,7 +20,7 @@ from ._interrupts import ASKS, SERVED, without_question
 from ._shown import Shown
 from ._status import LEASE, ThreadRun, ThreadStatus
 from .place import Place
-from .record import CONTENT_TYPE, Record, Unpacked, Value, channel_offsets, pack, unpack
+from .record import CARRIES, CONTENT_TYPE, Record, Unpacked, Value, Write, channel_offsets, pack, unpack
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
@@ -31,6 +31,8 @@ LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
 BATCH_WAIT = 0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
 INPUT_WAIT = 0.01  # seconds that the first checkpoint of a run waits for its writes, for the same reason
+CARRY_WAIT = 0.02  # seconds that the writes of a step's only task wait for the next checkpoint, which then carries them
+MAX_CARRIED = 64 << 10  # bytes of carried writes, which count towards the size limit of their carrier
 MAX_REMOVED = 512  # versions per call
 
 
@@ -53,12 +55,30 @@ class Change:
         """Whether the change may arrive shortly before its checkpoint."""
         self.expects_writes = False
         """Whether the change saves a checkpoint whose writes are about to arrive."""
+        self.is_held = False
+        """Whether the change saves writes, and waits for the next checkpoint to carry them."""
+        self.held: HeldWrites | None = None
+        """For a checkpoint, the writes of its parent that it should carry."""
         self.delay: Wait | None = None
         """If it is set, the caller waits for it before saving, because another caller will probably save the change."""
         self.tagging: Tagging | None = None
         """New tags for the thread."""
         self.is_done = False
         self.error: BaseException | None = None
+
+
+class HeldWrites(NamedTuple):
+    """A queued change that only adds writes to a record, and the function that returns these writes."""
+
+    change: Change
+    serialize: Callable[[], Sequence[Write]]
+
+    def is_small(self) -> bool:
+        """Report whether a checkpoint may carry the writes."""
+        try:
+            return sum(len(piece) for write in self.serialize() for piece in write.value.pieces) <= MAX_CARRIED
+        except Exception:  # the change raises this error again when it is applied
+            return False
 
 
 class CheckpointLog:
@@ -107,6 +127,13 @@ class CheckpointLog:
         if change.delay and not self._is_early(change):
             change.delay = None
 
+    def hold(self, change: Change) -> None:
+        """Queue writes as ``enqueue`` does, for the next checkpoint to carry. If it does not, their caller saves them."""
+        change.is_held, change.delay = True, Wait(CARRY_WAIT)
+        self._changes.append(change)
+        if any(other.id == change.id and other is not change for other in self._changes.copy()):
+            change.delay = None  # the writes can share the save of their own checkpoint
+
     def _is_early(self, change: Change) -> bool:
         """Report whether a change has arrived before its counterpart: writes before their checkpoint, or the reverse."""
         if not self._is_known or change.id <= self.last:
@@ -124,12 +151,24 @@ class CheckpointLog:
         if not change.is_done:
             with self._lock:
                 if not change.is_done:
-                    group = [other for other in self._changes.copy() if other.id == change.id]
-                    for other in group:
-                        self._changes.remove(other)
-                    self._save_together(group)
+                    self._save_queued(change.id)
         if change.error:
             raise change.error
+
+    def _save_queued(self, id: str) -> None:  # noqa: A002
+        """Save the queued changes to a record. Held writes that are too large for it are saved first."""
+        group = [change for change in self._changes.copy() if change.id == id]
+        held = next((change.held for change in group if change.held and not change.held.change.is_done), None)
+        if held and held.change.id < id and not held.is_small():
+            self._save_queued(held.change.id)
+            held = None
+        for change in group:
+            self._changes.remove(change)
+        try:
+            self._save_together(group, held)
+        finally:
+            if held and (delay := held.change.delay):
+                delay.end()
 
     def copy(self, record: Record, tags: Sequence[str] = ()) -> None:
         """Save a record from another log. If this log already has the checkpoint, add only the missing writes.
@@ -147,12 +186,12 @@ class CheckpointLog:
         self.enqueue(change)
         self.wait(change)
 
-    def _save_together(self, group: Sequence[Change]) -> None:
+    def _save_together(self, group: Sequence[Change], held: HeldWrites | None) -> None:
         """Apply and save the changes to one record, and store the outcome in each change."""
         error: BaseException | None = None
         try:
             self.status.wake()
-            self._repeat(group)
+            self._repeat(group, held)
             if not self._changes:  # otherwise the last queued change saves the newest checkpoint again
                 self._resave_newest()
         except Exception as failure:
@@ -165,10 +204,10 @@ class CheckpointLog:
                 change.error = change.error or error
                 change.is_done = True
             for change in (*group, *self._changes.copy()):
-                if (delay := change.delay) and (change.is_done or change.id <= self.last):
+                if (delay := change.delay) and (change.is_done or (change.id <= self.last and not change.is_held)):
                     delay.end()
 
-    def _repeat(self, group: Sequence[Change]) -> None:
+    def _repeat(self, group: Sequence[Change], held: HeldWrites | None) -> None:
         """Apply changes to the current record and save it, retrying after conflicts."""
         for attempt in range(MAX_CONFLICTS):
             if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
@@ -184,6 +223,9 @@ class CheckpointLog:
                 return
             if self.root:
                 self.root._check_owner()
+            parent = self.find(record.parent) if held and held.change.id == record.parent == self.newest < record.id else None
+            if held and parent and not parent.writes:
+                record = record.carry(held.serialize())
             try:
                 self._save(record, next((change.tagging for change in group if change.tagging and not change.error), None))
             except Conflict:
@@ -191,6 +233,10 @@ class CheckpointLog:
                 if attempt == MAX_CONFLICTS - 1:
                     raise
             else:
+                if held and parent and not parent.writes:
+                    self._remember(parent.add(record.carried))
+                    self._changes.remove(held.change)
+                    held.change.is_done = True
                 return
 
     def _resave_newest(self) -> None:
@@ -339,8 +385,15 @@ class CheckpointLog:
                     stored = self._load(label={ID: id})
                 except NotFound:
                     return None
-                self._remember(stored.record)
+                self._remember(self._complete(stored.record))
             return self._records.get(id)
+
+    def _complete(self, record: Record) -> Record:
+        """Return a record with the writes that its child carries."""
+        if not record.writes and record.id < self.newest and (carrier := _carrier_of(self.agent._db, self.agent.name, record.id)):
+            with contextlib.suppress(NotFound, VersionGone):
+                return record.add(self._load(version=carrier).record.carried)
+        return record
 
     def values(self, id: str) -> Iterator[Value]:  # noqa: A002
         """Yield the channel values of a record, then those of all cached records."""
@@ -353,6 +406,9 @@ class CheckpointLog:
     def read(self, id: str | None) -> Record | None:  # noqa: A002
         """Return the current record of a checkpoint, by default of the newest checkpoint."""
         with self._lock:
+            # The reader of a stream can get a task's update, and read or edit the state, while the task's writes are held.
+            if any(change.is_held and change.id == self.newest for change in self._changes.copy()):
+                self._save_queued(self.newest)
             self.refresh()
             if id and id != self.newest:  # the record may have been removed, which creates no version
                 self._records.pop(id, None)
@@ -452,6 +508,8 @@ class RecordVersion(NamedTuple):
     version: int
     size: int
     labels: Mapping[str, str]
+    carrier: int
+    """The later version that carries the record's writes, or 0."""
 
 
 def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
@@ -462,14 +520,27 @@ def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[R
     """
     seen: set[str] = set()
     ahead: list[RecordVersion] = []
+    carriers = {id: _carrier_of(hawser, name, id)} if id else {}
     for version in _versions(hawser, name, label=[f"{ID}={id}"]) if id else _current_versions(hawser, name):
         record_id = version["labels"][ID]
+        carriers.setdefault(version["labels"].get(CARRIES, ""), version["version"])
         if record_id not in seen:
             seen.add(record_id)
-            bisect.insort(ahead, RecordVersion(record_id, name, version["version"], version["size"], version["labels"]))
+            carrier = carriers.pop(record_id, 0)
+            bisect.insort(ahead, RecordVersion(record_id, name, version["version"], version["size"], version["labels"], carrier))
         if len(ahead) > LOOKAHEAD:
             yield ahead.pop()
     yield from reversed(ahead)
+
+
+def _carrier_of(hawser: Client, name: str, id: str) -> int:  # noqa: A002
+    """Return the version that carries the writes of a record, or 0. A rollback to the record undoes its carrier."""
+
+    def newest(label: str) -> int:
+        return next((version["version"] for version in _versions(hawser, name, limit=1, label=[f"{label}={id}"])), 0)
+
+    carrier = newest(CARRIES)
+    return carrier if carrier and carrier > newest(ID) else 0
 
 
 def _current_versions(hawser: Client, name: str) -> Iterator[dict[str, Any]]:
@@ -491,9 +562,9 @@ def _current_versions(hawser: Client, name: str) -> Iterator[dict[str, Any]]:
             yield version
 
 
-def _versions(hawser: Client, name: str, **query: Any) -> Iterator[dict[str, Any]]:
+def _versions(hawser: Client, name: str, limit: int | None = None, **query: Any) -> Iterator[dict[str, Any]]:
     """Yield the versions of records, newest first."""
     with contextlib.suppress(NotFound):
-        for version in hawser._pages("versions/" + name, "versions", query, None):
+        for version in hawser._pages("versions/" + name, "versions", query, limit):
             if version["state"] == "live" and ID in version["labels"]:
                 yield version

@@ -28,7 +28,8 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.callbacks.manager import BaseRunManager
 from langchain_core.messages import BaseMessage
 from langgraph.channels.base import BaseChannel
-from langgraph.checkpoint.base import Checkpoint
+from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.base import WRITES_IDX_MAP, Checkpoint
 from langgraph.checkpoint.serde import types
 from langgraph.checkpoint.serde.base import SerializerProtocol
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
@@ -63,7 +64,7 @@ NULL_TASK = "00000000-0000-0000-0000-000000000000"  # the task of the writes of 
 
 # The saver reads these parts with defaults, so a change would cause no error.
 _KEYS = {"DURABILITY": DURABILITY, "RUNTIME": RUNTIME, "RESUMING": RESUMING, "RESUME_MAP": RESUME_MAP, "REPLAY_STATE": REPLAYS}
-_FIELDS = "checkpoint checkpoint_config input interrupt_after interrupt_before manager status step stop tasks"
+_FIELDS = "checkpoint checkpoint_config durability input interrupt_after interrupt_before manager status step stop tasks"
 _READ = {
     "langgraph._internal._constants.NULL_TASK_ID": "=" + NULL_TASK,
     **{f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key for name, key in _KEYS.items()},
@@ -232,16 +233,26 @@ class Progress:
         self.ref = loop.ref
         self.stops_after: int | None = None
         """The step after which the graph stops at a breakpoint. It is set before LangGraph saves that step's checkpoint."""
-        if loop.breakpoints("after"):
-            self.ref().after_tick = self._after_tick
+        self._ended_tasks: list[str] = []  # the tasks of the last step that has ended
+        self.ref().after_tick = self._after_tick
 
     def _after_tick(self) -> None:
         loop = self.ref()
-        names = loop.interrupt_after
+        names, self._ended_tasks = loop.interrupt_after or (), [*loop.tasks]
         for task in loop.tasks.values():
             if TAG_HIDDEN not in (task.config or {}).get("tags", ()) if names == "*" else task.name in names:
                 self.stops_after = loop.step
         type(loop).after_tick(loop)
+
+    def ends_step(self, task: str, channels: Iterable[str]) -> bool:
+        """Report whether a task is the only one of its step, and has succeeded, so that LangGraph saves a checkpoint next.
+
+        The result is false if LangGraph first waits for the task's writes, as it does for delta channels.
+        """
+        loop = self.ref()
+        if getattr(loop, "durability", "exit") == "exit" or [task] not in ([*getattr(loop, "tasks", ())], self._ended_tasks):
+            return False
+        return not any(name in WRITES_IDX_MAP or isinstance(loop.specs.get(name), DeltaChannel) for name in channels)
 
     @property
     def last_step(self) -> int:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -85,6 +86,7 @@ def place_of(config: RunnableConfig) -> Place:
     return Place(str(where["thread_id"]), where.get("checkpoint_ns") or "")
 
 
+@functools.lru_cache(maxsize=256)  # every save needs the segments of its place
 def _short(text: str) -> str:
     """Encode a text as a segment, or return its hash if it is too long or contains a lone surrogate."""
     data = text.encode(errors="surrogatepass")

@@ -1,7 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The storage format of a checkpoint: one state with a JSON header that lists the parts, followed by their bytes."""
+"""The storage format of a checkpoint: one state with a JSON header that lists the parts, followed by their bytes.
+
+A checkpoint can *carry* the writes of its parent. It stores them as the history of the reserved channel CARRIED, which
+every release preserves. They apply if the parent's newest version has no writes, and is older than the carrier's version.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,8 @@ from typing import Any, TypeAlias
 from .place import Place
 
 CONTENT_TYPE = "application/vnd.langgraph.checkpoint"
+CARRIED = "__hawser_carried"
+CARRIES = "carries"  # the label with the id of the parent whose writes a checkpoint carries
 MIN_LARGE = 256  # bytes of a large channel value
 LIST_HEADER = 5  # max bytes of the length with which a serialized list begins
 
@@ -79,6 +85,16 @@ class Record:
             if write.index < 0 or (write.task, write.index) not in by_key:
                 by_key[write.task, write.index] = write
         return replace(self, writes=tuple(sorted(by_key.values(), key=lambda write: write.order)))
+
+    def carry(self, writes: Iterable[Write]) -> Record:
+        """Return the record with the writes of its parent."""
+        histories = {**self.histories, CARRIED: History(writes=tuple(writes))}
+        return replace(self, histories=histories, labels={**self.labels, CARRIES: self.parent})
+
+    @property
+    def carried(self) -> tuple[Write, ...]:
+        """The writes of the parent that this record carries."""
+        return self.histories[CARRIED].writes if CARRIED in self.histories else ()
 
 
 def pack(place: Place, record: Record, newest: str, last: str) -> bytes:

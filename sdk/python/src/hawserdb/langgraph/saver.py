@@ -56,7 +56,7 @@ from ._scope import BREAKPOINT, REQUEST, Scope, scope_of
 from ._status import DONE, STATUS, WAITING
 from ._stream import GraphStream
 from ._takeover import current_takeover, decline, takeovers
-from ._thread import Change, CheckpointLog, RecordVersion, newest_first
+from ._thread import Change, CheckpointLog, HeldWrites, RecordVersion, newest_first
 from .compat import REPLAYS, Loop, is_walking, read, starting_run, tasks_after, updated_channels
 from .errors import CannotResume
 from .errors import CheckpointGone as CheckpointGone
@@ -64,7 +64,7 @@ from .errors import ConcurrentRun as ConcurrentRun
 from .labels import Filter, label_of, labels_of
 from .listed import Listed
 from .place import HASHED, Place, many, place_at, place_of, thread_of
-from .record import ChannelVersion, History, Record, Value, Write, unpack
+from .record import CARRIED, ChannelVersion, History, Record, Value, Write, unpack
 from .resumer import Resumer
 from .transcript import KIND as TRANSCRIPT
 from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
@@ -76,6 +76,7 @@ if TYPE_CHECKING:
 CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
 WAIT = TTL + 1  # seconds that a run waits for another run; the lock of a crashed process expires in that time
+MIN_THREADS = 3  # the max_concurrency that has room for held writes, their checkpoint, and the reader of a stream
 DIGITS = 32  # digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as strings
 SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier releases
 
@@ -206,7 +207,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def _tuple(self, place: Place, record: Record, *, follows: bool) -> CheckpointTuple:
         about = self._tuple_fields(place, record)
-        if record.histories and record.parent and is_walking():
+        if record.histories.keys() - {CARRIED} and record.parent and is_walking():
             about["parent_config"]["configurable"][CHILD] = record
         if self._writers == "one":
             about["config"]["configurable"][FOLLOWS] = follows
@@ -267,6 +268,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
     ) -> RunnableConfig:
         """Save a checkpoint that follows the one in the config, and return a config that names it."""
+        if metadata.get("source") == "loop" and (scope := scope_of(config)):
+            scope.wait_for_writes(get_checkpoint_id(config))
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
         log.wait(change)
         if reconcile := self._reconciliation(log, config, checkpoint["id"]):
@@ -292,6 +295,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         # A run writes its input to the channels without waiting for its first checkpoint, unless it has only one thread.
         if metadata.get("source") == "input" and (log.root or log).status.runs and config.get("max_concurrency") != 1:
             change.expects_writes = True
+        if metadata.get("source") != "update" and (scope := _scope(config, log)) and scope.place == place:
+            scope.newest, change.held, scope.held = checkpoint["id"], scope.held, None
         log.enqueue(change)
         return log, change, place.config(checkpoint["id"])
 
@@ -395,17 +400,20 @@ class HawserSaver(BaseCheckpointSaver[str]):
         scope = _scope(config, log)
         run = scope.run if scope else None
 
+        def serialize() -> Sequence[Write]:
+            dumped[:] = dumped or [
+                Write(task_id, WRITES_IDX_MAP.get(channel, index), channel, task_path, dump(self.serde, value))
+                for index, (channel, value) in enumerate(writes)
+            ]
+            return dumped
+
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
             if run:
                 run.check(refresh=bool(place.ns))
             if record is None and id <= log.deleted:
                 return None  # saving would recreate a deleted thread
             before = record or _early_record(id, log.find(log.newest))
-            dumped[:] = dumped or [
-                Write(task_id, WRITES_IDX_MAP.get(channel, index), channel, task_path, dump(self.serde, value))
-                for index, (channel, value) in enumerate(writes)
-            ]
-            after = before.add(dumped)
+            after = before.add(serialize())
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
                 if not (run and run.has_asked(id)) or INTERRUPT in dict(writes):  # a sibling's answer closes no new question
                     after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
@@ -419,7 +427,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
             return record if after == before else after
 
         change = Change(id, apply, may_be_early=True)
-        log.enqueue(change)
+        has_threads = (config.get("max_concurrency") or MIN_THREADS) >= MIN_THREADS
+        if scope and scope.newest == id and has_threads and scope.progress.ends_step(task_id, (name for name, _ in writes)):
+            log.hold(change)
+            scope.held = HeldWrites(change, serialize)
+        else:
+            log.enqueue(change)
+        if scope:
+            scope.on_writes(id)
         return log, change
 
     def list(
@@ -447,11 +462,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
         candidates = (entry for entry in records if (not end or entry.id < end) and wanted.check_labels(entry.labels) is not False)
         left = limit
         while (left is None or left > 0) and (batch := list(itertools.islice(candidates, min(left or BATCH, BATCH)))):
-            for name, state in self._states(batch):
+            for name, state, carrier in self._states(batch):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
                     continue
-                about = self._tuple_fields(places[name].resolve(given).resolve(stored.place), stored.record)
+                about = self._tuple_fields(places[name].resolve(given).resolve(stored.place), _complete(stored.record, carrier))
                 if not wanted.matches(about["metadata"]):
                     continue
                 yield Listed.of(functools.partial(self._unpack, state), **about)
@@ -489,13 +504,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _unpack(self, state: bytes) -> Checkpoint:
         return self._checkpoint(unpack(state).record)
 
-    def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes]]:
-        """Return the agent's name and the state for each version that exists."""
-        versions = [(entry.agent, entry.version) for entry in wanted]
+    def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes, bytes | None]]:
+        """Return the agent's name, the state, and the carrier's state for each version that exists."""
+        versions = {(entry.agent, version) for entry in wanted for version in (entry.version, entry.carrier) if version}
         wait = time_for(max((entry.size for entry in wanted), default=0))
         # Request the versions in ascending order, so that the node can send each as a delta against the previous one.
         states = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
-        return [(name, states[name, version]) for name, version in versions if (name, version) in states]
+        found = (entry for entry in wanted if (entry.agent, entry.version) in states)
+        return [(entry.agent, states[entry.agent, entry.version], states.get((entry.agent, entry.carrier))) for entry in found]
 
     def _places(self, names: Iterable[str]) -> dict[str, Place]:
         """Return the places of agents by name, without the agents that no thread id maps to."""
@@ -661,7 +677,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             versions = list(newest_first(self.hawser, name))[::-1]
             tags = head.tags if (head := self.hawser.agent(name).show().version) else ()
             for i in range(0, len(versions), BATCH):
-                for _, state in self._states(versions[i : i + BATCH]):
+                for _, state, _ in self._states(versions[i : i + BATCH]):
                     stored = unpack(state)
                     self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record, tags)
 
@@ -805,6 +821,11 @@ async def _await_saved(log: CheckpointLog, change: Change) -> None:
         log.save(change)  # this only raises the change's error
     else:
         await _call(log.save, change, always=True)
+
+
+def _complete(record: Record, carrier: bytes | None) -> Record:
+    """Return a record with the writes that the state of its child carries."""
+    return record.add(unpack(carrier, with_values=False).record.carried) if carrier and not record.writes else record
 
 
 def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002

@@ -249,6 +249,7 @@ class Player:
         expected.view = self._reference.view(request)
         if "parallel" in self._facts and (expected.view.questions or "answer-by-id" in self._facts):
             self._facts.add("parallel-question")
+        start = self._saver.get_tuple(config_of(request))
         self._inject_faults()
         self._until("the run does not end", self._is_idle)
         if "interrupted" in self._facts:
@@ -272,6 +273,7 @@ class Player:
                 raise Violation(Invariant.MESSAGES, "erased", f"{lost} was accepted, but the thread is {actual.view}", self._facts)
         else:
             compare(request, expected, actual, self._facts)
+            self._check_results(start.checkpoint["id"] if start else "")
         self._unchecked[thread] |= self._facts | {fact for fact, causes in STREAM_FACTS.items() if causes & self._facts}
         if "cut-short" in self._unchecked[thread]:
             self._cut_short.add(thread)
@@ -279,6 +281,22 @@ class Player:
         if "stream" in self._plan and thread in self._agents and not (actual.view.failed and thread in self._cut_short):
             readers.check(self._saver, request["thread"], self._agents[thread], actual.view, self._unchecked.pop(thread))
             stage.count("stream checked")
+
+    def _check_results(self, start: str) -> None:
+        """Check that the history has the writes of each step that has ended since the checkpoint ``start``."""
+        if self._request.get("durability") == "exit" or self._facts & {"interrupted", "takeover"}:  # a crash loses late writes
+            return
+        config: Any = {"configurable": {**config_of(self._request)["configurable"], "checkpoint_ns": ""}}
+        listed = {each.checkpoint["id"]: each for each in self._saver.list(config) if each.checkpoint["id"] > start}
+        for child in listed.values():
+            parent = child.parent_config and listed.get(child.parent_config["configurable"]["checkpoint_id"])
+            if parent and child.metadata["source"] == "loop":
+                read: Any = self._saver.get_tuple(parent.config)
+                if not parent.pending_writes or len(read.pending_writes) != len(parent.pending_writes):
+                    message = f"the history lacks the writes of step {child.metadata['step']}"
+                    raise Violation(Invariant.STATE, "results", message, self._facts)
+        versions = self._saver.agent(self._request["thread"]).versions() if listed else ()
+        self._stage.count("carried writes", len(listed.keys() & {version.labels.get("carries") for version in versions}))
 
     def _facts_of(self, request: Part, view: View) -> set[str]:
         """Return the facts that are known before a request starts."""
