@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/internal/increment"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -29,6 +30,8 @@ type backedUp struct {
 	t     *testing.T
 	place backupstore.Directory
 	saves uint64
+	// secrets has the keys with which the test reads the backups.
+	secrets encryption.Secrets
 }
 
 func startBackedUp(t *testing.T, nodes int, schedule cluster.Backup) *backedUp {
@@ -59,13 +62,13 @@ func (b *backedUp) list() backupstore.Listing {
 // versionsIn returns the number of versions that an archive or increment restores.
 func (b *backedUp) versionsIn(ctx context.Context, f backupstore.File) (uint64, error) {
 	if !f.IsIncrement() {
-		a, done, err := backupstore.Open(ctx, b.place, f.Name, nil)
+		a, done, err := backupstore.Open(ctx, b.place, f.Name, b.secrets)
 		if err != nil {
 			return 0, err
 		}
 		return a.Summary().Versions, done()
 	}
-	chain, err := backupstore.OpenChain(ctx, b.place, f, nil, increment.Selection{})
+	chain, err := backupstore.OpenChain(ctx, b.place, f, b.secrets, increment.Selection{})
 	if err != nil {
 		return 0, err
 	}
@@ -77,7 +80,7 @@ func (b *backedUp) await(what string) (newest backupstore.File) {
 	b.t.Helper()
 	checked, failure := "", errors.New("there is no backup")
 	b.Eventually(what, func() error {
-		choice, err := backupstore.Choose(b.t.Context(), b.place, backupstore.Query{})
+		choice, err := backupstore.Choose(b.t.Context(), b.place, backupstore.Query{Secrets: b.secrets})
 		if err != nil {
 			return err
 		}

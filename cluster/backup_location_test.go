@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,11 +29,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// newKey writes a new key to the file at path, and returns the key.
-func newKey(t *testing.T, path string) encryption.Secrets {
+// newKey writes a new key and then the older keys to the file at path, and returns the new key.
+func newKey(t *testing.T, path string, older ...string) encryption.Secrets {
 	t.Helper()
 	text := []byte(peer.NewSecret())
 	secrets, err := encryption.ParseSecrets(text)
+	for _, key := range older {
+		text = fmt.Append(text, "\n", key)
+	}
 	if err := errors.Join(err, os.WriteFile(path, text, 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -165,14 +169,54 @@ func TestBackup_Rotation(t *testing.T) {
 			current := newKey(t, path)
 			b.Node(0).Reload()
 			b.saveFor(5 * time.Second)
-			if keys := slices.Compact(b.keys()); !slices.Equal(keys, []string{old.WriteKey(), current.WriteKey()}) {
-				t.Errorf("the keys are %q", keys)
+			if key, err := backupstore.KeyOf(t.Context(), b.place, b.list().Archives[0]); err != nil || key != current.WriteKey() {
+				t.Errorf("the newest archive has the key %q: %v", key, err)
+			}
+			if every > 0 {
+				b.secrets = current
+				b.await("an increment that the new key restores")
 			}
 			for _, secrets := range []encryption.Secrets{nil, old, newKey(t, filepath.Join(t.TempDir(), "other")), current} {
 				_, err := backupclient.Backup(t.Context(), b.Client(), b.place, backupclient.BackupOptions{Options: backupclient.Options{Secrets: secrets}})
 				if isRight := secrets.WriteKey() == current.WriteKey(); (err == nil) != isRight || err != nil && !strings.Contains(err.Error(), current.WriteKey()) {
 					t.Errorf("a manual backup with %v: %v", secrets, err)
 				}
+			}
+		})
+	}
+}
+
+// Claim: the new key alone restores the newest backup, although the increments that were written during
+// the first archive with that key have the old key. The node replaces those increments only once.
+func TestBackup_RotationDuringIncrements(t *testing.T) {
+	testutil.Medium(t)
+	for _, saves := range []time.Duration{time.Second, 30 * time.Second, 120 * time.Second} {
+		simtest.Run(t, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "key")
+			b := &backedUp{t: t, place: backupstore.Directory(t.TempDir()), secrets: newKey(t, path)}
+			var hasData atomic.Bool
+			b.Cluster = simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+				cfg.Backup = cluster.Backup{To: slowArchives{b.place, &hasData}, Every: time.Hour, IncrementalEvery: 10 * time.Second, EncryptionKeyFile: path}
+			})
+			b.save()
+			time.Sleep(time.Millisecond) // an attempt that began before the save has failed by then
+			hasData.Store(true)
+			time.Sleep(3 * time.Minute)
+			b.await("the first archive")
+
+			old, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.secrets = newKey(t, path, string(old))
+			b.Node(0).Reload()
+			time.Sleep(10 * time.Second)
+			b.saveFor(saves)
+			time.Sleep(2 * time.Minute)
+			newest := b.await("a backup that the new key restores")
+			time.Sleep(30 * time.Second)
+			if last := b.list().Complete()[0]; !newest.IsIncrement() || last.Name != newest.Name {
+				t.Errorf("%s has all saves, and the newest file is %s", newest.Name, last.Name)
 			}
 		})
 	}

@@ -61,6 +61,8 @@ func (t Tip) ListFrom() time.Time {
 
 // FindTip returns the end of the chain that begins with the newest archive in l. It ignores files
 // dated after now. The chain ends before a missing increment, so the next increment closes the gap.
+// It also ends before a last increment that is unreadable or has another key than [Tip.Secrets] selects.
+// Increments with the old key are written while the first archive with a new key is in progress.
 // FindTip opens no file and calls no function if the result equals known, which may be zero.
 func FindTip(ctx context.Context, p Place, l Listing, now time.Time, known Tip, secrets func(context.Context) (encryption.Secrets, error)) (Tip, error) {
 	_, archives := SplitAt(l.Archives, now)
@@ -82,23 +84,25 @@ func FindTip(ctx context.Context, p Place, l Listing, now time.Time, known Tip, 
 	t.Last, t.Position = t.Base, t.header.Position
 	_, increments := SplitAt(l.Increments, now)
 	increments = slices.DeleteFunc(slices.Clone(increments), func(f File) bool { return f.At.Before(t.ListFrom()) })
-	for i, f := range slices.Backward(Link(t.Position.Offset, increments)) {
+	for chain := Link(t.Position.Offset, increments); len(chain) > 0; chain = Link(t.Position.Offset, increments) {
+		f := chain[len(chain)-1]
 		if f == known.Last && t.Base == known.Base {
-			t.Last, t.Length, t.Position = f, i+1, known.Position
+			t.Last, t.Length, t.Position = f, len(chain), known.Position
 			break
 		}
 		keys, err := secrets(ctx)
 		if err != nil {
 			return known, err
 		}
-		h, err := IncrementHeader(ctx, p, f, keys)
+		h, err := IncrementHeader(ctx, p, f, t.Secrets(keys)[:min(len(keys), 1)])
 		if err != nil && !isUnreadable(err) {
 			return known, err
 		}
 		if err == nil && h.Generation == t.header.Generation && h.To.Time >= t.Position.Time {
-			t.Last, t.Length, t.Position = f, i+1, h.To
+			t.Last, t.Length, t.Position = f, len(chain), h.To
 			break
 		}
+		increments = slices.DeleteFunc(increments, func(other File) bool { return other == f }) // another increment may have replaced f
 	}
 	return t, nil
 }

@@ -349,6 +349,11 @@ func All() []Mutant {
 			},
 		},
 		{
+			Name: "chain-keeps-old-key", Defect: "after a key rotation, the new chain contains increments with the old key",
+			Test: "TestBackup_RotationDuringIncrements", Package: "cluster",
+			File: "internal/backupstore/tip.go", Change: []string{"t.Secrets(keys)[:min(len(keys), 1)]", "keys"},
+		},
+		{
 			Name: "chain-space-unchecked", Defect: "reading a chain fills the temporary directory instead of checking its space first",
 			Test: "TestOpenChain_ChecksSpaceFirst",
 			File: "internal/backupstore/chain_space.go", Change: []string{"if need() <= free {", "if true {"},
