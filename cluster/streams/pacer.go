@@ -71,7 +71,8 @@ func (p *Pacer) Next(arrived, committed time.Time) time.Duration {
 // so the average changes equally fast with any number of writers.
 func (p *Pacer) observe(took time.Duration, now time.Time) {
 	if elapsed := min(now.Sub(p.measured), latencyWindow); elapsed > 0 {
-		p.latency += (min(took, maxPause) - p.latency) * elapsed / latencyWindow
+		weight := float64(elapsed) / float64(latencyWindow)
+		p.latency += time.Duration(weight * float64(min(took, maxPause)-p.latency))
 		p.measured = now
 	}
 }
