@@ -25,8 +25,8 @@ from model.served.progress import Progress
 from model.served.reference import Mail, Reference, Saved
 from model.stage import Stage
 
-MAX_RETRY_DELAY = 61  # seconds
-MAX_SKIPS = 100  # retry delays that one plan may skip by advancing the clock
+MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 61  # seconds
+MAX_SKIPPED = 6000  # seconds of retry delays that one plan may skip by advancing the clock
 SKIP_AFTER = 0.2  # seconds between two skips
 GO_RESTORE_TIMEOUT = 10  # seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s
 LINGER = 1.5  # seconds that a pause of the node lasts, and that the test waits for activity that it does not require
@@ -63,7 +63,7 @@ class _Player:
         self.has_streams = any(op["kind"] == "stream" for step in plan["steps"] for op in step["ops"])
         self.newest = self.current = 0  # the last build that was deployed, and the build that new workers run
         self.backup: Backup | None = None
-        self.sent = self.skips = 0
+        self.sent = self.skipped = 0
         self.attempts.now = self.attempts.since = self.cluster.now()
         stage.listen(self.attempts.handle)
         stage.count(plan["language"])
@@ -314,8 +314,12 @@ class _Player:
                 self.reference.apply(version)
 
     def settle(self) -> None:
-        """Wait until no agent has work that it could do. Skip the delays of retries."""
-        skipped_at = time.monotonic()
+        """Wait until no agent has work that it could do. Skip the delays of retries.
+
+        Like those delays, the skips double until an attempt begins. Longer skips would reach wake times, and so
+        could add work faster than the workers finish it.
+        """
+        skipped_at, skips = time.monotonic(), collections.Counter[int]()  # by the number of attempts that had begun
 
         def pending() -> Violation | None:
             nonlocal skipped_at
@@ -326,12 +330,15 @@ class _Player:
                 late, is_full = progress.late(self.cluster.now()), progress.askers_fill_slots()
                 may_retry = self.newest or any(each.at != "end" or each.is_overtaken for each in self.attempts.all.values())
                 waiting = sum(bool(each.asks) or self.attempts.is_held(each) for each in self.attempts.open())
+                begun = len(self.attempts.all)
             if not late:
                 return None
-            if may_retry and self.skips < MAX_SKIPS and time.monotonic() > skipped_at + SKIP_AFTER:
+            if may_retry and self.skipped < MAX_SKIPPED and time.monotonic() > skipped_at + SKIP_AFTER:
                 if (queue := self.cluster.queue())["sleeping"] and not queue["due"] and queue["running"] <= waiting:
-                    self.skips += 1
-                    self.advance(MAX_RETRY_DELAY)
+                    seconds = min(MIN_RETRY_DELAY * 2 ** skips[begun], MAX_RETRY_DELAY)
+                    skips[begun] += 1
+                    self.skipped += seconds
+                    self.advance(seconds)
                 skipped_at = time.monotonic()
             work = "; ".join(f"{agent.name} has {[mail.id for mail in agent.inbox] or 'reached its wake time'}" for agent in late)
             facts = self.facts + ["askers-fill-slots"] * is_full
