@@ -198,10 +198,11 @@ class Reference:
         phases = {"sleeping": Phase.SLEEPING, "waiting": Phase.ASKING, "spawned": Phase.JOINING, "failed": Phase.FAILED}
         run.phase, run.goal, run.wake = phases.get(run.goal, Phase.ENDED), "", self.now + 1
         run.charge = "" if run.charge == "crash" else run.charge
-        if run.phase is not Phase.JOINING:  # the run has left its host
+        if run.phase is Phase.JOINING:
+            for child in run.children:
+                child.phase = Phase.DUE if child.phase is Phase.UNBORN else child.phase
+        else:  # the run has left its host
             run.inside, run.lapsed_in, run.is_left_to_script = None, set(), False
-        for child in run.children:
-            child.phase = Phase.DUE if child.phase is Phase.UNBORN else child.phase
         for parent in (run, run.parent):
             if parent and parent.phase is Phase.JOINING and all(child.phase is Phase.ENDED for child in parent.children):
                 parent.phase = Phase.DUE
