@@ -68,6 +68,7 @@ class Turn:
     reader: Reader | None = None
     cancel: str = ""  # "interrupt" or "rollback"
     last_call: Key | None = None  # at which the run was cancelled
+    former: list[Server] = field(default_factory=list)  # the workers that were paused during the run
 
 
 class Player:
@@ -114,23 +115,22 @@ class Player:
         if server and message["type"] == "next":
             stage.hold(lambda: server.inbox)
             return server.inbox.pop()
-        key, stale = key_of(message), {"number": STALE, "failure": ""}
+        key = key_of(message)
         if not (turn := self._turns.get((message["config"]["context"] or {}).get("user"))):
             raise Violation(Invariant.TRANSPARENCY, "config", f"{message['name']} lacks the context of its request")
         if not server:
             turn.expected.calls.append(message)
             return {"failure": "outage"} if key == turn.last_call else turn.expected.respond(turn.request, message)
-        if f"event {STALE}" in str(key):  # a former worker may finish its step
-            return stale
-        stage.note(f"    {server.name} calls {message['name']} in run {turn.request['number']}")
-        turn.actual.calls.append(message)
-        message["began"] = next(self._clock)
+        if server not in turn.former:
+            stage.note(f"    {server.name} calls {message['name']} in run {turn.request['number']}")
+            turn.actual.calls.append(message)
+            message["began"] = next(self._clock)
         if turn is self._open[0] and key == self._target and not server.is_draining:
             self._holders.append(server)
             stage.hold(lambda: key != self._target or server.is_draining)
-            if server in deployment.paused:
-                stage.hold(lambda: server not in deployment.paused)
-                return stale
+        if server in turn.former:  # a former worker may finish its step, but must save and stream nothing
+            stage.hold(lambda: server not in deployment.paused)
+            return {"number": STALE, "failure": ""}
         message["ended"] = next(self._clock)
         return turn.actual.respond(turn.request, message)
 
@@ -285,6 +285,7 @@ class Player:
         self.deployment.crash(server, kind)
         with self._stage.lock:
             server.is_draining = True  # no later fault waits for this process
+            self._open[0].former += [server] * (kind == "pause")
             self._aim(target)
         self.deployment.start()
         if kind == "drain":
