@@ -14,6 +14,7 @@ from typing import Any
 from hawserdb import durable
 from hawserdb.durable import RunStatus
 from model.invariants import Invariant, Violation
+from model.runs.programs import Op
 from model.runs.reference import Call, Execution, Reference, Run
 from model.stage import Stage
 
@@ -103,7 +104,7 @@ class Observer:
             return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}", pending)
         if held and self._may_be_asking(run):  # a question stops all branches, and appears when their steps have ended
             return None
-        ready = [op for op in pending if not self.reference.is_blocked(run, op)]
+        ready = [op for op in pending if not (self.reference.is_blocked(run, op) or self._lacks_thread(run, op))]
         has_threads = not run.workflow.get("async") and any(op["kind"] == "gather" for op in run.ops().values())
         if has_threads and status.state == "sleeping" and len(ready) < len(pending):
             return None  # the manual allows a thread that is between two steps to stop with its run
@@ -117,6 +118,12 @@ class Observer:
             return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}", pending)
         self._confirm(run, [] if has_threads else [op["id"] for op in pending])
         return None
+
+    def _lacks_thread(self, run: Run, op: Op) -> bool:
+        """Report whether an operation waits for a due child while held calls, also the parent's, occupy all threads."""
+        child = self.reference.runs.get(f"{run.name}/{op['id']}")
+        is_due = bool(child and (child.retry or not child.executions))
+        return is_due and sum(map(_has_calls_in_flight, self.reference.runs.values())) >= self.threads
 
     def _may_be_asking(self, run: Run) -> bool:
         for op in run.pending():
