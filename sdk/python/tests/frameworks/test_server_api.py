@@ -111,6 +111,24 @@ def test_a_repeated_yes_is_refused(server, sdk, thread):
     assert sdk.runs.wait(thread, "approval", command={"resume": False})["answers"] == ["yes", False]
 
 
+@pytest.mark.parametrize("approval", [{}, {"command": {"update": {"tone": "dry"}}}, {"command": {"resume": "yes"}}])
+def test_a_repeated_approval_passes_one_breakpoint(server, sdk, thread, approval):
+    stops = {"interrupt_before": ["reply", "send"]}
+    hold = server.deployment.hold()
+    sdk.runs.wait(thread, "chat", input=say(hold.text), **stops)
+    assert at_once(server, thread, {"assistant_id": "chat", **stops, **approval}) == [200, *[409] * 7]
+    hold.release()
+    until(lambda: sdk.threads.get(thread)["status"] == "interrupted")
+    assert sdk.threads.get_state(thread)["next"] == ["send"]
+
+
+def test_an_answer_for_another_graph_is_refused(sdk, thread):
+    sdk.runs.wait(thread, "approval", input=say("hi"))
+    with pytest.raises(ConflictError):
+        sdk.runs.create(thread, "chat", command={"resume": "yes"})
+    assert [each["value"] for each in sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]] == ["second?"]
+
+
 def test_a_delayed_run_blocks_no_other_run(sdk, thread):
     sdk.runs.create(thread, "chat", input=say("late"), after_seconds=3600)
     assert texts(sdk.runs.wait(thread, "chat", input=say("soon"), after_seconds=0.2)) == turns("soon")

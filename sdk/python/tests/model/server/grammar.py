@@ -8,7 +8,7 @@ A fault happens during the call that its ``at`` selects. Without ``at``, it happ
 - ``kill``, ``pause`` and ``drain`` hit the process that executes the run, and ``wake`` continues the paused processes.
 - ``enqueue``, ``reject``, ``interrupt`` and ``rollback`` send another message with that strategy.
 - ``cancel`` stops the run and sends another message. ``undo`` cancels the run with a rollback.
-- ``repeat`` sends the run's answer again.
+- ``repeat`` sends the run's answer or approval again.
 
 A request with ``pinned`` names the newest checkpoint, as agent-chat-ui does.
 """

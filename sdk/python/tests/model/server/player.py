@@ -254,7 +254,7 @@ class Player:
                 deployment.until("the run does not continue", lambda: self._holder() or not self._record()["open"])
                 if not (server := self._holder()):
                     break
-            if kind == "repeat" and "answer" not in self._facts:
+            if kind == "repeat" and first.request["kind"] != "continue":
                 kind = "reject"
             self._stage.note(f"  {kind} during {self._target[0]}")
             self._stage.count(f"fault {kind}")

@@ -18,7 +18,7 @@ from ._backend import Backend
 from ._feed import stream_position
 from ._records import retried
 from ._saver import is_by_id
-from ._state import checkpoint_in, questions, snapshot
+from ._state import BREAKPOINT, checkpoint_in, questions, snapshot
 from ._wire import Fields, Json, checked, listed, new_id, pick, plain, timestamp
 
 MODES = {"values", "updates", "messages", "messages-tuple", "custom", "tools", "tasks", "checkpoints", "debug", "events"}
@@ -149,8 +149,10 @@ class Admission:
         # In the thread protocol, the input for an interrupted thread is the answer.
         may_answer = run["protocol"] == "thread" and thread["status"] == "interrupted" and "input" in request and not checkpoint
         if "resume" not in command and not may_answer:
-            return []
-        state = await snapshot(self._backend, {"graph_id": run["graph_id"], **thread}, run["user"], checkpoint)
+            # LangGraph lets every run that continues a thread pass the next breakpoint.
+            continues = not command.get("goto") if command else request.get("input") is None
+            return [BREAKPOINT] if continues and not checkpoint else []
+        state = await snapshot(self._backend, {**thread, "graph_id": run["graph_id"]}, run["user"], checkpoint)
         ids = list({each.id for each in (state.interrupts if checkpoint else questions(state))})
         # A node that has failed keeps its answer, so LangGraph would ignore another answer to the same question.
         used = {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(thread.get("answered", ()))
@@ -170,7 +172,7 @@ class Admission:
             raise HTTPException(409, "the thread does not wait for an answer; read its state again")
         if used.intersection(ids):
             raise HTTPException(409, "the interrupt has an answer whose run has failed; retry it without input, or send new input")
-        return ids or ["breakpoint"]
+        return ids or [BREAKPOINT]
 
     async def _append(self, run: Json, entry: Json) -> None:
         thread, others = self._thread, self._thread["open"]

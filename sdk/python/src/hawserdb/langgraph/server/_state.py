@@ -24,6 +24,7 @@ UPDATE: Fields = {"values": object, "as_node": str, "checkpoint": dict, "checkpo
 HISTORY: Fields = {"limit": PAGE["limit"], "before": (str, dict), "metadata": dict, "checkpoint": dict, "select": [str]}
 SHOWN = ("values", "next", "tasks", "checkpoint", "metadata", "created_at", "parent_checkpoint", "interrupts")
 OWN_TIMEOUT = 30.0  # seconds
+BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers of a run
 
 
 def checkpoint_in(options: Json) -> Json:

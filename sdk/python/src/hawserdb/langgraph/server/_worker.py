@@ -23,7 +23,7 @@ from ._events import END, START, EventWriter, Part
 from ._invoke import invoke
 from ._local import check_run
 from ._records import PREFIX, log, retried
-from ._state import OWN_TIMEOUT, questions, snapshot, status_of
+from ._state import BREAKPOINT, OWN_TIMEOUT, questions, snapshot, status_of
 from ._tasks import background
 from ._wire import Json, pick, plain
 
@@ -125,7 +125,7 @@ class Attempt:
         events = EventWriter(self._records, self._turn, self._run, entry["attempt"])
         start = {"attempt": entry["attempt"] - entry["first_attempt"] + 1, "graph_id": self._run["graph_id"]}
         async with events.sending():
-            await events.add(Part(START, {**start, "answers": entry["answers"]}))
+            await events.add(Part(START, {**start, "answers": [key for key in entry["answers"] if key != BREAKPOINT]}))
             result = await self._call_graph(events)
             if result and (outcome := await retried(lambda: self._end(result), self._load)):
                 await events.add(Part(END, outcome))
