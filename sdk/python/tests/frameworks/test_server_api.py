@@ -129,6 +129,12 @@ def test_an_answer_for_another_graph_is_refused(sdk, thread):
     assert [each["value"] for each in sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]] == ["second?"]
 
 
+def test_an_update_at_an_unknown_checkpoint_gets_404(sdk, thread):
+    sdk.runs.wait(thread, "chat", input=say("a"))
+    with pytest.raises(NotFoundError):
+        sdk.threads.update_state(thread, {"tone": "dry"}, checkpoint_id=str(uuid.uuid4()))
+
+
 def test_a_delayed_run_blocks_no_other_run(sdk, thread):
     sdk.runs.create(thread, "chat", input=say("late"), after_seconds=3600)
     assert texts(sdk.runs.wait(thread, "chat", input=say("soon"), after_seconds=0.2)) == turns("soon")

@@ -11,7 +11,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.types import Message, Receive, Scope, Send
 
-from ...errors import Busy, Conflict, HawserError, Invalid, NotFound, TooLarge
+from ...errors import Busy, Conflict, HawserError, Invalid, NotFound, TooLarge, VersionGone
 from ._auth import Caller, User, authenticate
 from ._backend import Backend, Call
 from ._local import CALLER
@@ -20,7 +20,7 @@ from ._response import error_response, json_response
 from ._routes import Row
 from ._wire import checked, from_query, unsupported
 
-STATUSES = ((TooLarge, 413), (Invalid, 422), (NotFound, 404), (Conflict, 409), (Busy, 409))
+STATUSES = ((TooLarge, 413), (Invalid, 422), (NotFound, 404), (VersionGone, 404), (Conflict, 409), (Busy, 409))
 UNSUPPORTED = ("mcp", "a2a", "ui")  # the first segments of paths
 MAX_DEPTH = 100  # of nested JSON
 
