@@ -60,15 +60,15 @@ class Deployment(contextlib.ExitStack):
     def client(self, process, **headers):
         return self.enter_context(get_sync_client(url=process.url, api_key=None, headers=headers, timeout=TIMEOUT))
 
-    def hold(self):
-        return Hold(self.folder)
+    def hold(self, suffix=""):
+        return Hold(self.folder, suffix)
 
 
 class Hold:
     """A message whose answer stops after its first token, until ``release``."""
 
-    def __init__(self, folder):
-        self.text, self._folder = f"hold-{uuid.uuid4()}", folder
+    def __init__(self, folder, suffix):
+        self.text, self._folder = f"hold-{uuid.uuid4()}{suffix}", folder
         (folder / self.text).touch()
 
     def await_workers(self, count=1):

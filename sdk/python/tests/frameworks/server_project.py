@@ -92,7 +92,7 @@ class Echo(BaseChatModel):
                 raise
         if text == "fail":
             raise ValueError("the model is broken")
-        if text == "poison":
+        if text.endswith("poison"):
             os.kill(os.getpid(), signal.SIGKILL)
         yield ChatGenerationChunk(message=AIMessageChunk(text, chunk_position="last"))
 

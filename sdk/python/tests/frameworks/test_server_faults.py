@@ -5,12 +5,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import signal
+import subprocess
 import time
 
 import httpx
 import pytest
-from server_processes import Deployment, command, say, subscribe, texts, turns
+from server_processes import TIMEOUT, Deployment, command, say, subscribe, texts, turns
 from wait import until
 
 from hawserdb.langgraph.server._records import due_order
@@ -124,6 +126,30 @@ def test_server_trial_a_run_that_kills_its_workers_fails(front, workers, thread)
     *_, last = front.sdk.runs.stream(thread, "chat", input=say("poison"))
     assert last.data["error"] == "RunCrashed"
     assert sum(each.poll() is None for each in front.workers) == 1
+
+
+def test_server_trial_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        sdk, healthy, poison = deployment.start("--no-worker").sdk, deployment.hold(), deployment.hold("poison")
+        runs = [sdk.runs.create(None, "chat", input=say(hold.text)) for hold in (healthy, poison)]
+        for count in (1, 2):
+            worker = deployment.start()
+            healthy.await_workers(count)
+            poison.await_workers(count)
+            worker.kill()
+            worker.wait()
+        worker = deployment.start()
+        until(lambda: worker.pid in (*healthy.await_workers(), *poison.await_workers()))
+        time.sleep(3)  # the other run must not begin in this time
+        poison.release()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            worker.wait(3)
+        healthy.release()
+        worker.wait(TIMEOUT)
+        deployment.start()
+        for run in runs:
+            sdk.runs.join(run["thread_id"], run["run_id"])
+        assert [sdk.runs.get(run["thread_id"], run["run_id"])["status"] for run in runs] == ["success", "error"]
 
 
 def test_server_trial_a_stream_survives_a_restart_on_the_default_folder(tmp_path):

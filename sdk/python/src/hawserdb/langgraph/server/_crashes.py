@@ -31,10 +31,15 @@ def count_failure(entry: Json, checkpoint: str) -> None:
     entry.update(failed=[*earlier, entry["attempt"]][-MAX_FAILED:], checkpoint=checkpoint)
 
 
+def count_crashes(entry: Json) -> int:
+    """Return the number of the run's failed attempts that have no excuse."""
+    return len(set(entry.get("failed", ())).difference(entry.get("excused", ())))
+
+
 def crash_message(entry: Json) -> str:
     """Return the reason to give up a run, or an empty string."""
     failed = set(entry.get("failed", ()))
-    if len(failed) < MAX_FAILED and len(failed.difference(entry.get("excused", ()))) < MAX_CRASHES:
+    if len(failed) < MAX_FAILED and count_crashes(entry) < MAX_CRASHES:
         return ""
     return f"{len(failed)} attempts have stopped at the same checkpoint; see the servers' logs"
 

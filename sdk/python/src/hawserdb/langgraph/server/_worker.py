@@ -10,6 +10,7 @@ records are saved by compare-and-swap, after a check of the claims; a later atte
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 
 from langgraph.errors import GraphDrained
@@ -18,7 +19,7 @@ from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
 from ...errors import Fenced, HawserError, OwnershipLost
 from . import _runs
 from ._backend import Backend
-from ._crashes import Excuses, count_failure, crash_message
+from ._crashes import MAX_CRASHES, Excuses, count_crashes, count_failure, crash_message
 from ._events import END, START, EventWriter, Part
 from ._invoke import invoke
 from ._local import check_run
@@ -32,14 +33,15 @@ MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answere
 MAX_MESSAGE = 4000  # characters of an error
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
+LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is busy with the last attempt of another run
 
 
 async def work(backend: Backend) -> None:
     """Execute runs until the process has drained."""
-    excuses = Excuses(backend.records)
+    excuses, last_attempt = Excuses(backend.records), asyncio.Lock()
 
     async def step(turn: AsyncServeTurn[Json]) -> None:
-        await Attempt(backend, turn, excuses).make()
+        await Attempt(backend, turn, excuses).make(last_attempt)
 
     async with excuses.saving(backend.draining):
         await backend.hawser.serve(
@@ -76,14 +78,23 @@ class Attempt:
         """The run's entry in its thread. It is empty if the run has ended, or the thread is deleted."""
         return _runs.entry_of(self._thread, self._run["run_id"])
 
-    async def make(self) -> None:
-        """Execute the thread's next run, if one is due, and set the time of the next step."""
+    async def make(self, last_attempt: asyncio.Lock) -> None:
+        """Execute the thread's next run, if one is due, and set the time of the next step.
+
+        A run's last attempt holds ``last_attempt``, so that a run that kills its process does not fail the runs beside it.
+        """
         await self._turn.receive()
         await self._load()
         entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, _delay(entry)), default=None)
         if entry and not _delay(entry) and not self._backend.draining.is_set():
             self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
-            async with self._backend.saver.own(self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT) as self._own:
+            if (is_last := await self._is_last(entry)) and last_attempt.locked():
+                self._turn.sleep_for(LAST_DELAY)
+                return
+            async with (
+                last_attempt if is_last else contextlib.nullcontext(),
+                self._backend.saver.own(self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT) as self._own,
+            ):
                 if await retried(self._begin, self._load):
                     with self._excuses.watching(self._thread_id, self._entry):
                         await self._execute()
@@ -95,6 +106,14 @@ class Attempt:
     async def _load(self) -> None:
         self._agent, thread = await self._records.find("threads", self._thread_id)
         self._thread = thread if thread and not thread.get("is_deleted") else {"open": []}
+
+    async def _is_last(self, entry: Json) -> bool:
+        """Report whether a crash of the next attempt would fail the run."""
+        if "attempt" not in entry or "cancel" in entry:
+            return False
+        _, checkpoint = await asyncio.to_thread(self._backend.saver.position, self._thread_id)
+        count_failure(counted := dict(entry), checkpoint)
+        return count_crashes(counted) == MAX_CRASHES - 1
 
     def _check(self) -> None:
         self._turn.check()
