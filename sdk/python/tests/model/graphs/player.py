@@ -353,9 +353,11 @@ class Player:
             if not (call := self._held):
                 break
             fault = self._faults.pop(0)
-            if request.get("durability") != "exit":
-                self._until("the run does not save its checkpoint", lambda call=call: self._is_saved(call, head))
-            self._inject(fault, call)
+            if request.get("durability") == "exit" or self._await_save(call, head):
+                self._inject(fault, call)
+            else:
+                self._aim()
+                self._release()
         with self._stage.lock:
             self._target = None
 
@@ -374,6 +376,15 @@ class Player:
         with self._stage.lock:
             self._held = None
             self._stage.lock.notify_all()
+
+    def _await_save(self, call: Part, head: int) -> bool:
+        """Wait for the checkpoint of a call. Return False if the call's takeover has lost its claim, and so cannot save it."""
+
+        def is_lost() -> bool:
+            return bool(call.get("is_takeover") and (agent := self._agent()) and not agent.owner)
+
+        self._until("the run does not save its checkpoint", lambda: self._is_saved(call, head) or is_lost())
+        return self._is_saved(call, head)
 
     def _is_saved(self, call: Part, head: int) -> bool:
         """Report whether LangGraph's background saves have reached the step of a call. An earlier crash may lose the request."""
