@@ -70,6 +70,9 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 		}
 	}
 	before := o.status(ctx, conn)
+	if err := checkTagsSupported(ctx, a, before); err != nil {
+		return r, err
+	}
 	if o.DryRun {
 		err = o.checkEmpty(ctx, conn)
 	} else {
