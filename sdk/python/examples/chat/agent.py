@@ -29,7 +29,7 @@ async def chat(run: durable.AsyncRun) -> None:
         text = (await incoming)["text"]
         incoming = asyncio.create_task(run.receive(key=str(number)))  # waits for the next message during this turn
         await run.stream({"type": "user", "text": text})
-        history += await run.step(f"turn {number}", turn, text, retries=0)
+        history += await run.step(f"turn {number}", turn, text)
         await run.stream({"type": "done"})
 
 

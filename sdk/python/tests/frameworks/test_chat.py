@@ -58,6 +58,10 @@ class Model(http.server.BaseHTTPRequestHandler):
         except ValueError as error:
             return self.send_error(400, str(error))
         self.server.requests.append(messages)
+        if messages[-1]["role"] == "tool" and self.server.outages:
+            self.send_response(self.server.outages.pop())
+            self.send_header("X-Should-Retry", "false")  # OpenAI's client would otherwise retry by itself
+            return self.end_headers()
         self.send_response(200)
         self.send_header("Content-Type", "text/event-stream")
         self.end_headers()
@@ -89,7 +93,7 @@ def model(monkeypatch):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Model) as server:
         server.mocks, server.requests, server.victims = importlib.util.module_from_spec(spec), [], []
         spec.loader.exec_module(server.mocks)
-        server.mocks.DELAY, server.endless = 0, None
+        server.mocks.DELAY, server.endless, server.outages = 0, None, []
         monkeypatch.setenv("OPENAI_BASE_URL", f"http://127.0.0.1:{server.server_port}")
         monkeypatch.setenv("OPENAI_API_KEY", "none")
         monkeypatch.setenv("OPENAI_AGENTS_DISABLE_TRACING", "1")
@@ -171,6 +175,33 @@ def test_an_interrupted_answer_keeps_its_payment(db, model, tmp_path, monkeypatc
     history = model.requests[-1]
     assert roles(history[:3]) == "user assistant tool"
     assert (history[2]["content"], history[-1]["content"], (tmp_path / "payments").read_text()) == ("paid", "refund 18", "17\n")
+
+
+@pytest.mark.parametrize("loop", ["manual", "example"])
+@pytest.mark.parametrize("framework", AGENTS)
+def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(db, model, tmp_path, monkeypatch, framework, loop):
+    """Pydantic AI raises the error of a streamed request outside of the model's step, so the turn's step must retry."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setitem(sys.modules, "mocks", model.mocks)
+    source = LOOP if loop == "manual" else (EXAMPLE / "agent.py").read_text()
+    exec(source + TOOL + AGENTS[framework], names := {"__name__": "chats"})
+    if loop == "example":
+        monkeypatch.syspath_prepend(EXAMPLE.parent)
+        reply = importlib.import_module(f"chat_{framework.replace('-', '_')}").reply
+        names["reply"] = functools.partial(reply, agent=names["agent"])
+    handle, model.outages = names["chat"].start("1"), [503]
+    with working(db, names["chat"]):
+        for text in ("refund 17", "refund 18"):
+            handle.send(text if loop == "manual" else {"text": text, "interrupt": False})
+        until(lambda: handle.status().questions)
+        handle.answer("yes")
+        until(lambda: handle.status().state in ("waiting", "failed") and handle.status().questions)
+        assert handle.status().state == "waiting", handle.status()
+        values = remaining(handle, lambda value: isinstance(value, dict) and "18" in str(value.get("data", {}).get("arguments")))
+    text = "".join(value if isinstance(value, str) else f"<{value.get('answer', value['type'])}>" for value in values)
+    assert text.replace("<done>", "") == "<user><question><yes>Result: paid <user><question>"
+    assert [roles(messages).split()[-1] for messages in model.requests] == ["user", "tool", "tool", "user"]
+    assert (tmp_path / "payments").read_text() == "17\n"
 
 
 def test_the_first_start_of_the_example_compiles_its_reader(db, tmp_path, monkeypatch):
