@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import importlib
 import itertools
+import os
 import sys
 import textwrap
 
@@ -152,6 +153,14 @@ def test_a_method_of_another_object_needs_a_person_after_a_deploy(program):
     both = "return [await Account(name).balance() for name in ('bert', 'anna')]"
     assert "another object" in program.deploy(both, top=account())
     assert (program.answer("again"), calls) == (["bert", "anna"], ["anna", "bert"])
+
+
+@pytest.mark.usefixtures("each_format")
+def test_a_step_that_captures_its_run_keeps_its_result_in_another_process(program, monkeypatch):
+    pay = "sync = run.sync", "paid = durable.step(lambda: note(sync.id))()"
+    program.deploy(*pay, WAIT)
+    monkeypatch.setattr(os, "getpid", lambda pid=os.getpid(): pid + 1)  # noqa: B008
+    assert (program.deploy(*pay, "return paid"), calls) == ("a", ["a"])
 
 
 @pytest.mark.parametrize("has_key", [False, True])

@@ -10,6 +10,7 @@ import concurrent.futures
 import contextlib
 import contextvars
 import math
+import os
 import sys
 import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
@@ -105,6 +106,7 @@ class Execution:
 
     def __init__(self, journal: Journal) -> None:
         self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
+        self.pid = os.getpid()  # not in Run, whose simple attributes identify the decorated steps that capture it
         self.values = values_of(journal.format, handle_as_none)
         self.lock = threading.Condition()  # guards the collections below
         self.streamed = 0  # the number of values that the program has streamed outside of steps

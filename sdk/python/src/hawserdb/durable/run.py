@@ -58,12 +58,12 @@ class Run:
     def __init__(self, execution: Execution) -> None:
         self.id = execution.id
         """The id with which the run was started."""
-        self._own_execution, self._pid = execution, os.getpid()
+        self._own_execution = execution
         self._cleanup: dict[object, StepCall] = {}
         self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = weakref.WeakKeyDictionary()
 
     def _is_in_fork(self) -> bool:
-        return os.getpid() != self._pid
+        return os.getpid() != self._own_execution.pid
 
     @property
     def _execution(self) -> Execution:
