@@ -155,6 +155,72 @@ def test_a_method_of_another_object_needs_a_person_after_a_deploy(program):
     assert (program.answer("again"), calls) == (["bert", "anna"], ["anna", "bert"])
 
 
+CHECKERS = """
+import dataclasses, functools, threading
+def stock(order): return note('stock')
+def fraud(order): return note('fraud')
+@durable.step
+def call(function, order): return function(order)
+def traced(function):
+    return durable.step(lambda order: function(order))
+def check(kind, order): return note(kind)
+class Base:
+    @classmethod
+    @durable.step
+    def check(cls, order): return note(cls.__name__.lower())
+class Stock(Base): pass
+class Fraud(Base): pass
+class Plain:
+    def __init__(self, kind): self.kind = kind
+    def __call__(self, order): return note(self.kind[-5:])
+    check = durable.step(lambda self, order: self(order))
+class Tool:
+    def __init__(self, function): self.function = function
+    @durable.step
+    def check(self, order): return self.function(order)
+class Prompted:
+    def __init__(self, kind): self.prompt = 'Be careful. ' * 20 + kind
+    @durable.step
+    def check(self, order): return note(self.prompt[-5:])
+@dataclasses.dataclass
+class Service:
+    kind: str
+    client: object = dataclasses.field(default_factory=threading.Lock)
+    @durable.step
+    def check(self, order): return note(self.kind)
+"""
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "call(stock, 1)",
+        "call(lambda order: stock(order), 1)",
+        "call(functools.partial(check, 'stock'), 1)",
+        "traced(stock)(1)",
+        "durable.step(functools.partial(check, 'stock'))(1)",
+        "durable.step(Plain('stock'))(1)",
+        "Stock.check(1)",
+        "Plain('stock').check(1)",
+        "Tool(stock).check(1)",
+        "Prompted('stock').check(1)",
+        "Service('stock').check(1)",
+    ],
+)
+def test_a_step_does_not_get_the_result_of_another_function_class_or_object(program, call):
+    program.deploy(call, WAIT, top=CHECKERS)
+    added = call.replace("stock", "fraud").replace("Stock", "Fraud")
+    assert "another object" in program.deploy(f"return [{added}, {call}]", top=CHECKERS)
+    assert (program.answer("again"), calls) == (["fraud", "stock"], ["stock", "fraud"])
+
+
+def test_the_dataclass_of_a_method_may_gain_fields_with_defaults(program):
+    program.deploy("Service('stock').check(1)", WAIT, top=CHECKERS)
+    fields = "    kind: str\n    retries: int = 3\n    name: str = dataclasses.field(default_factory=lambda: 'new')\n"
+    assert program.deploy("return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)) == "stock"
+    assert calls == ["stock"]
+
+
 @pytest.mark.usefixtures("each_format")
 def test_a_step_that_captures_its_run_keeps_its_result_in_another_process(program, monkeypatch):
     pay = "sync = run.sync", "paid = durable.step(lambda: note(sync.id))()"

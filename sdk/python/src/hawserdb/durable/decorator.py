@@ -10,13 +10,9 @@ import concurrent.futures
 import contextlib
 import contextvars
 import dataclasses
-import decimal
-import enum
 import functools
 import inspect
-import itertools
 import threading
-import uuid
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
@@ -29,12 +25,10 @@ from .execution import inside, setting
 from .policy import PAUSE, Policy
 from .run import Run
 from .steps import StepCall, flatten
+from .traits import SIMPLE, closure_of, digests_of, items_of
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-SIMPLE = (str, int, float, decimal.Decimal, uuid.UUID, enum.Enum)
-MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
 
 active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
 """The run that the caller belongs to."""
@@ -123,7 +117,7 @@ def _wrap(
         raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
     _patch_thread_pools()
 
-    def call_of(args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
+    def call_of(run: Run, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
         with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
             bound = signature().bind(*args, **kwargs)
@@ -131,6 +125,8 @@ def _wrap(
         namesakes, state, owner = _modules[name].copy(), "", ""
         if key:
             compared = [*(flatten(args, kwargs) if compared is None else compared), key(*args, **kwargs)]
+        elif run._execution.journal.format >= 4:
+            state, owner = digests_of(function, [*args, *kwargs.values()], is_method=is_method)
         elif state := _state_of(function, [*args, *kwargs.values()]):
             owner = _state_of(function, [*args[:is_method]])
         origin = Origin(short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes)
@@ -144,7 +140,7 @@ def _wrap(
             return await function(*args, **kwargs)
         run = cast("Run", context[active_run])
         with setting(active_run, run), setting(inside, context.get(inside)):
-            return await run._perform_async(call_of(args, kwargs))
+            return await run._perform_async(call_of(run, args, kwargs))
 
     @functools.wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
@@ -152,7 +148,7 @@ def _wrap(
             return function(*args, **kwargs)
         run = cast("Run", context[active_run])
         with setting(active_run, run), setting(inside, context.get(inside)):
-            return run._perform(call_of(args, kwargs))
+            return run._perform(call_of(run, args, kwargs))
 
     wrapper = call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
     setattr(wrapper, functions.FULL_NAME, full_name)
@@ -160,15 +156,9 @@ def _wrap(
 
 
 def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
-    """Return a digest of the simple values in a function's closure and in the attributes of ordinary objects, such as ``self``."""
-    values = []
-    for cell in getattr(inspect.unwrap(function), "__closure__", None) or ():
-        with contextlib.suppress(ValueError):  # the variable is not set
-            values.append(cell.cell_contents)
-    objects = [*values, getattr(function, "__self__", None)]
-    for argument in arguments:
-        items = argument.values() if isinstance(argument, dict) else argument if isinstance(argument, (list, tuple)) else [argument]
-        objects += itertools.islice(items, MAX_ITEMS)
+    """Return the digest that format 3 records for the simple values in a function's closure and in objects such as ``self``."""
+    values = closure_of(function)
+    objects = [*values, getattr(function, "__self__", None), *(item for argument in arguments for item in items_of(argument))]
     for item in objects:
         if not (isinstance(item, SIMPLE) or callable(item) or inspect.ismodule(item) or dataclasses.is_dataclass(item)):
             values += [getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())]
