@@ -387,6 +387,21 @@ def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
     assert str(durable.status("a")).endswith("is done, with 2 unread messages")
 
 
+@pytest.mark.parametrize(
+    "wait",
+    [
+        "await asyncio.wait([reply, asyncio.ensure_future(run.sleep(-DAY))], return_when=asyncio.FIRST_COMPLETED)",
+        "while 'result' not in (run.sync._execution.journal.step('(receive)') or ()): await asyncio.sleep(0)\n"
+        "for _ in range(5): await asyncio.sleep(0)",
+    ],
+    ids=["after an earlier timer", "during the save"],
+)
+def test_a_message_for_a_receive_that_the_workflow_has_left_behind_is_unread(program, wait):
+    program.deploy("await run.ask('Begin?')", "reply = asyncio.ensure_future(run.receive())", wait, "return reply.done()")
+    durable.send("a", "late")
+    assert (program.answer("yes"), durable.status("a").unread) in [(False, 1), (True, 0)]
+
+
 def test_many_waiting_children_are_listed_replayed_and_cancelled(program, db):
     child = "@durable.workflow\ndef page(run, number):\n    return number"
     program.deploy("await asyncio.gather(*(run.call(page, number) for number in range(40)))", top=child)

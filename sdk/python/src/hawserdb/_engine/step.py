@@ -25,7 +25,7 @@ from . import commands, kinds
 from .agenda import SIMULTANEOUS
 from .commands import Ask, Save
 from .events import Answer, AttemptFailed, Cancelled, Ended, Flow, Seen
-from .journal import KEEP_OR_AGAIN, TIMED, Record, drop_fields, has_outcome, in_doubt, only, recorded_with, without
+from .journal import KEEP_OR_AGAIN, TIMED, Journal, Record, drop_fields, has_outcome, in_doubt, only, recorded_with, without
 from .operation import Kind
 from .scope import Step
 
@@ -293,7 +293,18 @@ def cancel(step: Step, event: Cancelled) -> None:
     record = step.record
     has_message = step.op.kind is Kind.RECEIVE and "result" in record and "timed_out" not in record
     if has_message and (step.is_undelivered or "unseen" in record):
-        journal.about.setdefault("inbox", []).insert(0, only(record, *MESSAGE))
-        journal.put(step.key, without(record, *MESSAGE, "unseen"))
+        _return_message(journal, step.key, record)
     elif event.cancels_child and record and not has_outcome(record):
         journal.put(step.key, {**record, "again": True, "abandoned": True})
+
+
+def return_unseen_messages(journal: Journal) -> None:
+    """Return the messages of the receives that a finished workflow has left behind to the inbox, where they count as unread."""
+    for key, record in reversed(journal.steps().items()) if "inbox" in journal.about else ():
+        if record.keys() >= {"receives", "result", "unseen"} and "timed_out" not in record:
+            _return_message(journal, key, record)
+
+
+def _return_message(journal: Journal, key: str, record: Record) -> None:
+    journal.about.setdefault("inbox", []).insert(0, only(record, *MESSAGE))
+    journal.put(key, without(record, *MESSAGE, "unseen"))

@@ -243,6 +243,8 @@ class AsyncStep(Step):
     async def _deliver(self) -> None:
         """Wait until the workflow may see the outcome, and record that it has."""
         await self._scheduler.await_delivery(self._wait)
+        if self._call.kind is Kind.RECEIVE and self._execution.has_ended:
+            self._execution.stop()  # the workflow cannot react to the message, which therefore stays unseen
         self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
             self._scheduler.deferred.add(task)

@@ -21,6 +21,7 @@ from .._base.monotonic import now
 from .._engine import kinds
 from .._engine.questions import withdraw_unreached
 from .._engine.retry import reopen
+from .._engine.step import return_unseen_messages
 from . import announce
 from .children import cancel_abandoned
 from .claim import log
@@ -215,6 +216,7 @@ def _succeed(execution: Execution, result: Any) -> None:
         return journal.save(CANCELLED)
     kept = execution.values.pack("result", result, "the result of the run")
     withdraw_unreached(execution.replay.shared)
+    return_unseen_messages(journal)
     announce.settle(execution)
     journal.about |= kept
     try:
