@@ -437,6 +437,9 @@ func (t *ownership[S]) saved(f pendingSave, v hawser.Version) {
 // message returns the next message of the inbox. Transactions may change the state while it waits.
 func (t *ownership[S]) message(ctx context.Context, turn *Turn[S]) (hawser.Message, error) {
 	if t.served != nil {
+		if turn.load.consumed >= hawser.MaxConsumed {
+			return hawser.Message{}, ErrNoMessage // the next step gets the remaining messages
+		}
 		return t.served.message(ctx)
 	}
 	t.listen.Do(func() { t.tasks.Go(t.deliver) })

@@ -16,9 +16,9 @@ import (
 )
 
 // Claim: after an outage, the wake time is handled between the earlier and the later messages, also
-// with several pages of messages, and if a step takes several messages.
+// with several pages of messages, and if a step takes several messages, or all that it can get.
 func TestServe_OrdersMessagesAndWakeTime(t *testing.T) {
-	for _, tt := range []struct{ early, perStep int }{{0, 1}, {1, 1}, {2, 7}, {100, 1}, {130, 7}} {
+	for _, tt := range []struct{ early, perStep int }{{0, 1}, {1, 1}, {2, 7}, {100, 1}, {130, 7}, {130, 200}} {
 		simtest.Run(t, func(t *testing.T) {
 			c := simtest.Start(t)
 			stop := serve(t, c, agent.Service[tally]{}, func(ctx context.Context, t *agent.Turn[tally]) error {

@@ -127,8 +127,9 @@ func (t *Turn[S]) Effect(
 // [ErrStopping] if the agent is being stopped. A step may receive at most hawser.MaxConsumed
 // messages.
 //
-// Under [Serve], Message does not wait. It returns [ErrNoMessage] if the inbox is empty, or if the
-// message arrived after the wake time, whose step comes first.
+// Under [Serve], Message does not wait. It returns [ErrNoMessage] if the inbox is empty, if the step
+// has taken as many messages as one save can consume, or if the message arrived after the wake time,
+// whose step comes first.
 func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 	if err := t.checkNotWaiting(); err != nil {
 		return hawser.Message{}, err
