@@ -122,13 +122,6 @@ def test_a_repeated_approval_passes_one_breakpoint(server, sdk, thread, approval
     assert sdk.threads.get_state(thread)["next"] == ["send"]
 
 
-@pytest.mark.parametrize("option", ["interrupt_before", "interrupt_after"])
-def test_a_misspelled_breakpoint_fails_the_run_before_any_node(sdk, thread, option):
-    with pytest.raises(Exception, match=rf"{option} names \['sned'\]"):
-        sdk.runs.wait(thread, "chat", input=say("hi"), **{option: ["reply", "sned"]})
-    assert not sdk.threads.get_state(thread)["values"]
-
-
 def test_an_answer_for_another_graph_is_refused(sdk, thread):
     sdk.runs.wait(thread, "approval", input=say("hi"))
     with pytest.raises(ConflictError):

@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import uuid
-from collections.abc import Container
 from typing import Any
 
 from langgraph.runtime import RunControl
@@ -24,8 +23,6 @@ from ._saver import CONTINUE
 from ._thread_parts import thread_parts
 from ._wire import Json, listed, pick
 
-BREAKPOINTS = ("interrupt_before", "interrupt_after")
-
 
 async def invoke(backend: Backend, run: Json, events: EventWriter, *, continues: bool) -> bool:
     """Run the graph, and report whether it may have paused. ``continues`` means that the thread has stored the run's input."""
@@ -37,13 +34,11 @@ async def invoke(backend: Backend, run: Json, events: EventWriter, *, continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
     arguments = {"input": None if continues else _input(request), "config": config, "control": control}
     arguments["durability"] = "sync" if request.get("checkpoint_during", True) else "exit"
-    arguments |= pick(request, (*BREAKPOINTS, "durability"))
+    arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
     may_have_paused = arguments["input"] is None or bool(request["command"])
     run_caller.set(Caller(backend.project.auth, run["user"]))
     with backend.controlling(control):
         async with backend.graph(config, "threads.create_run", request["context"] or None) as graph:
-            if not continues:
-                _check_breakpoints(request, graph.nodes)
             arguments["context"] = request["context"] or _default_context(graph.context_schema, request["config"])
             parts = run_parts(graph, arguments, request) if run["protocol"] == "run" else thread_parts(graph, arguments)
             async with contextlib.aclosing(parts):
@@ -53,13 +48,6 @@ async def invoke(backend: Backend, run: Json, events: EventWriter, *, continues:
                     else:
                         await events.add(part)
     return may_have_paused
-
-
-def _check_breakpoints(request: Json, nodes: Container[str]) -> None:
-    """Refuse a breakpoint at an unknown node. LangGraph would ignore it, and so run a misspelled node without approval."""
-    for option, names in pick(request, BREAKPOINTS).items():
-        if names != "*" and (unknown := [name for name in names if name not in nodes]):
-            raise ValueError(f"{option} names {unknown}, but the graph has no such node; correct the names")
 
 
 def _input(request: Json) -> object:
