@@ -88,6 +88,8 @@ class Observer:
         if not status or not run.executions or run.retry == "due":
             is_due = len(busy) < self.threads and (run.retry or "/" not in run.name)  # a parent answers for the start of its child
             return run.violation(Invariant.PROGRESS, "not-started", "no worker executes it", []) if is_due else None
+        if self._is_regained(run, status):
+            return None
         pending = run.pending()
         if status.state == "failed" and not re.search("Declined|RunFailed", status.reason):
             raise run.violation(Invariant.PROGRESS, "failed", f"it has failed: {status.reason}", pending)
@@ -95,6 +97,13 @@ class Observer:
             return self._compare_questions(run, status)
         stuck = self._stuck(run, status)
         return None if len(busy) >= self.threads and not status.owner else stuck
+
+    def _is_regained(self, run: Run, status: RunStatus) -> bool:
+        """Report whether a worker has claimed its run again after a pause, and still waits for its earlier calls."""
+        last = run.executions[-1]
+        calls = [call for record in run.records.values() for call in record.calls if call.execution == last.id]
+        is_waiting = any(call.is_held and call.is_interrupted for call in calls)
+        return is_waiting and last.pid in self.resumed and f"-{last.pid}-" in status.owner
 
     def _stuck(self, run: Run, status: RunStatus) -> Violation | None:
         pending, held = run.pending(), run.held()
