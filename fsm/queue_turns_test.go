@@ -62,6 +62,8 @@ type modelTenant struct {
 	key         string
 	concurrency int
 	interval    time.Duration
+	// definition is set if the limit comes from a worker's code. Such a key takes turns even without bounds.
+	definition string
 	// waiting lists the unclaimed agents, oldest first.
 	waiting []string
 	running int
@@ -71,7 +73,9 @@ type modelTenant struct {
 	passed map[string]int
 }
 
-func (k *modelTenant) hasLimit() bool { return k.concurrency != 0 || k.interval != 0 }
+func (k *modelTenant) hasLimit() bool {
+	return k.concurrency != 0 || k.interval != 0 || k.definition != ""
+}
 
 func (k *modelTenant) isFull() bool { return k.concurrency != 0 && k.running >= k.concurrency }
 
@@ -83,7 +87,7 @@ func (k *modelTenant) isAllowed(now int64) bool {
 // save makes an agent due under its tenant's current limit.
 func (m *tenantModel) save(k *modelTenant, name string) {
 	m.stamp++
-	m.do(m.saving(name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+k.key,
+	m.do(m.saving(name, "hawser.queue=jobs", "hawser.wake=0", "hawser.limit="+k.key, "hawser.limit-definition="+k.definition,
 		fmt.Sprint("hawser.concurrency=", k.concurrency), fmt.Sprint("hawser.rate=1/", k.interval.Milliseconds())))
 	k.waiting = append(k.waiting, name)
 }
@@ -97,6 +101,7 @@ func (m *tenantModel) enqueue(k *modelTenant, n int) {
 // change draws a new limit, or none, and saves the tenant's backlog with it.
 func (m *tenantModel) change(k *modelTenant) {
 	k.concurrency, k.interval = pick(m.rng, 0, 1, 2, 4), pick(m.rng, 0, 0, 20*time.Millisecond, 100*time.Millisecond, 2*time.Second)
+	k.definition = pick(m.rng, "", "code")
 	backlog := k.waiting
 	k.waiting, k.lastRatedStart = nil, 0
 	clear(k.passed)

@@ -33,6 +33,12 @@ type terms struct {
 	definition string
 }
 
+// needsLane reports whether an unclaimed agent waits in a [lane]. A run that continues under a limit with
+// only a rate has no bounds, but its key must still take turns.
+func (t terms) needsLane() bool {
+	return t.bounds != (bounds{}) || t.definition != "" && t.definition != undefined
+}
+
 // termsOf returns the limit of the named agent in a queue of prefix. It ignores the definition of a
 // tenant's limit, because tenants could otherwise use up [MaxDefinitions].
 func (x Index) termsOf(name, prefix string, labels map[string]string) (t terms) {
@@ -80,7 +86,7 @@ func (q *queueRecord) cohortOf(definition string) int {
 // joinCohort lists an unclaimed agent by the definition of its limit if possible, and then sets
 // e.isInCohort. The caller must store q.
 func (x Index) joinCohort(of ID, q *queueRecord, e *entry, s slot) {
-	if e.isRunning || e.definition == "" || e.bounds == (bounds{}) {
+	if e.isRunning || e.definition == "" || !e.needsLane() {
 		return
 	}
 	i := q.cohortOf(e.definition)

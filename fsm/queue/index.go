@@ -332,7 +332,7 @@ func (x Index) add(id hawser.AgentID, e *entry, granted int64) error {
 		q.ready++
 	}
 	x.joinCohort(of, q, e, s)
-	if e.limit == "" || !e.isRunning && e.bounds == (bounds{}) {
+	if e.limit == "" || !e.isRunning && !e.needsLane() {
 		x.finishAdd(of, q, e, s)
 		return nil
 	}
@@ -370,12 +370,12 @@ func (x Index) schedule(of ID) {
 }
 
 // timer is the value stored for an agent whose due time was in the future when it was indexed.
-// limit is the agent's limit key, or empty if the agent has no concurrency or rate limit.
+// limit is the agent's limit key, or empty if the agent needs no lane.
 // [ratedLane] follows the key if it follows the name of the agent's lane.
 type timer struct{ limit string }
 
 func (e *entry) timer() *timer {
-	if e.bounds == (bounds{}) {
+	if !e.needsLane() {
 		return &timer{}
 	}
 	return &timer{e.limit + e.laneName()[len(e.topic):]}
