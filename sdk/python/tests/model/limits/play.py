@@ -250,6 +250,8 @@ class Operator:
         with self.stage.lock:
             self.reference.advance(hours)
             self.reference.earliest += hours if self.is_at_rest else 0
+            if self._paused():  # the waiting call of a paused worker may use up a start
+                self.reference.doubted = self.reference.now
             self._note("advance", f"to hour {self.reference.now}")
         self.stage.node.advance(hours * HOUR)
 
