@@ -93,6 +93,20 @@ func TestDev_LeavesNothingWhenItsReaderGoes(t *testing.T) {
 	}
 }
 
+// Claim: a command that holds a claim or a lock survives a SIGPIPE that does not come from its output.
+// A write to the connection of a dead node raises that signal.
+func TestHolding_SurvivesTheSIGPIPEOfAConnection(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, 1)
+	for _, holding := range [][]string{{"agent", "run", "a"}, {"lock", "a"}} {
+		run := exec.Command(f.bin, append(holding, "--", "sh", "-c", "kill -PIPE $PPID; sleep 0.5; exit 7")...)
+		run.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
+		if out, err := run.CombinedOutput(); run.ProcessState.ExitCode() != 7 {
+			t.Errorf("%v: %v: %s", holding, err, out)
+		}
+	}
+}
+
 // Claim: as process 1 of a container, hawser reaps the orphans of its command. Method: the command
 // runs in a new PID namespace, and lists the zombies.
 func TestHolding_AdoptsOrphans(t *testing.T) {

@@ -34,11 +34,18 @@ func Offline(command *cli.Command, used ...string) *cli.Command {
 }
 
 // SpawnsProcesses marks a command that starts processes. For such a command, SIGHUP (the terminal
-// closed), SIGPIPE (the output pipe closed) and SIGQUIT cancel the context, as SIGTERM does. The
-// command can then stop its children and remove its files. By default these signals would kill
+// closed), a write to a closed output pipe and SIGQUIT cancel the context, as SIGTERM does. The
+// command can then stop its children and remove its files. By default these events would kill
 // hawser and leave its children running.
 func SpawnsProcesses(command *cli.Command) *cli.Command {
-	return CancelOnSignals(command, syscall.SIGQUIT, syscall.SIGPIPE)
+	action := command.Action
+	command.Action = func(c *cli.Context) error {
+		ctx, stop := untilOutputCloses(c.Context)
+		defer stop()
+		c.Context = ctx
+		return action(c)
+	}
+	return CancelOnSignals(command, syscall.SIGQUIT)
 }
 
 // CancelOnSignals makes the given signals cancel the command's context, as SIGTERM does. It adds SIGHUP
