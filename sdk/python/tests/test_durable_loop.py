@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
+import signal
 import socket
 import sys
 import threading
@@ -64,6 +65,115 @@ def test_calls_of_run_share_a_loop_unless_the_workflow_wants_its_own(db):
         durable.workflow(where).run(run)
     durable.workflow(where, loop_per_run=True).run("c")
     assert [(loop is loops[0], loop.is_closed()) for loop in loops] == [(True, False), (True, False), (False, True)]
+
+
+@pytest.mark.parametrize("limit", [None, durable.Limit(1)])  # under a limit, the parent is suspended while it waits
+def test_the_descendants_of_run_use_its_loop(db, limit):
+    @durable.workflow(limit=limit)
+    async def grandchild(run):
+        return await run.step("loop", loop_id)
+
+    @durable.workflow
+    def plain_child(run):
+        return run.call(grandchild)
+
+    @durable.workflow(limit=limit)
+    async def parent(run):
+        assert threading.current_thread() is threading.main_thread()
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+        return [await run.step("loop", loop_id), await run.call(grandchild), await run.call(plain_child)]
+
+    assert len(set(parent.run("a"))) == 1
+
+
+def test_run_can_block_on_the_result_of_its_child(db):
+    @durable.workflow
+    async def child(run):
+        await run.receive()
+        return "done"
+
+    @durable.workflow
+    async def parent(run):
+        spawned = await run.spawn(child)
+        durable.send(spawned.id, "go")
+        return child.result(spawned.id, timeout=120)
+
+    assert parent.run("a") == "done"
+
+
+def test_a_lone_run_blocks_the_main_thread_without_a_warning(db, caplog):
+    @durable.workflow
+    async def job(run):
+        time.sleep(2 * shared_loop.BLOCK)
+
+    job.run("a")
+    assert "blocks the event loop" not in caplog.text
+
+
+@pytest.mark.parametrize("limit", [None, durable.Limit(1)])
+@pytest.mark.parametrize("place", ["idle loop", "step of the child", "child"])
+def test_ctrl_c_ends_run_and_releases_the_parent_and_its_child(db, limit, place):
+    signals = [signal.SIGINT]
+
+    def interrupt():
+        if signals:
+            signal.pthread_kill(threading.main_thread().ident, signals.pop())
+
+    async def work():
+        if place == "idle loop":
+            await asyncio.to_thread(interrupt)
+        else:
+            interrupt()
+
+    @durable.workflow
+    async def child(run):
+        if place == "child":
+            interrupt()
+        await run.step("work", work)
+        return await run.receive()
+
+    @durable.workflow(limit=limit)
+    async def parent(run):
+        return await run.call(child)
+
+    with handling(signal.SIGINT, signal.default_int_handler), pytest.raises(KeyboardInterrupt):
+        parent.run("a", ttl=600)
+    runs = [durable.status(agent.name.removeprefix("runs/")) for agent in db.agents("runs")]
+    assert [(run.owner, run.state == "failed") for run in runs] == [("", False)] * 2
+    durable.send(runs[1].id, "done")
+    assert parent.run("a") == "done"
+
+
+def test_a_step_that_ctrl_c_has_stopped_is_called_again(db):
+    calls = []
+
+    def interrupt():
+        raise KeyboardInterrupt
+
+    async def work():
+        calls.append(None)
+        if len(calls) == 1:
+            asyncio.get_running_loop().call_soon(interrupt)
+            await asyncio.Event().wait()
+        return "done"
+
+    @durable.workflow
+    async def job(run):
+        return await run.step("work", work)
+
+    with pytest.raises(KeyboardInterrupt):
+        job.run("a")
+    assert "cancelled" not in db.agent("runs/a").load()["steps"].get("work", {})
+    assert (job.run("a"), len(calls)) == ("done", 2)
+
+
+@contextlib.contextmanager
+def handling(number, handler):
+    before = signal.signal(number, handler)
+    try:
+        yield
+    finally:
+        signal.signal(number, before)
 
 
 def test_the_tasks_of_a_run_end_with_it(db):

@@ -58,7 +58,7 @@ class Cancelled(Event):
     """Asyncio has cancelled the caller."""
 
     stamp: Record  # the field "at", if a timer could depend on it
-    is_recorded: bool = True  # false if the cancellation only follows from the end of the step around it
+    is_recorded: bool = True  # false if the cancellation only follows from the end of the step around it, or from Ctrl-C
     cancels_child: bool = False
 
 

@@ -270,6 +270,8 @@ class AsyncStep(Step):
         if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
             return  # the end of an execution cancels its branches, but lets their steps finish
         is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
+        if execution.is_caller_leaving():  # as at Ctrl-C: the next execution continues the step, and keeps its child
+            execution.is_stopped, is_recorded, child = True, False, None
         with self._journal.changing:
             self._feed(events.Cancelled(self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)))
             if self._call.kind is Kind.RECEIVE:

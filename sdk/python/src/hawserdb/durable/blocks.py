@@ -168,6 +168,8 @@ class BlockMonitor:
 
     def _log(self, call: Call | None, frame: FrameType | None = None) -> None:
         """Log a block. There is no frame after a block has ended; the monitor misses a block that holds the interpreter lock."""
+        if self.loop.thread is threading.main_thread() and len(self._guests) < 2:  # a script that delays no other run
+            return
         workflow = call.tenant.workflow if call else ""
         last, had_stack = self._logged.get(workflow, (-math.inf, False))
         if time.monotonic() < last + LOG_INTERVAL and (had_stack or not frame):

@@ -225,6 +225,10 @@ class Execution:
         """Report whether the execution has ended, or the process shuts down."""
         return self.closed.done() or self.draining.done() or self.journal.claim.over.done()
 
+    def is_caller_leaving(self) -> bool:
+        """Report whether the call of ``run()`` or ``run_async`` has been interrupted before the end of the workflow."""
+        return bool(self.run_child) and self.draining.done() and not self.has_ended
+
     def note_left(self) -> None:
         """Record that a step is no longer running."""
         with self.lock:

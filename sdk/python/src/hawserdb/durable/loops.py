@@ -39,16 +39,20 @@ def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[A
 
     The main thread has a loop of its own, because scripts rely on Ctrl-C and on objects that are bound to that thread.
     """
-    tenant = Tenant(execution)
-    with setting(current_tenant, tenant):
-        if threading.current_thread() is threading.main_thread():
-            return _run_until_complete(_main_loop(os.getpid()), _as_tenant(tenant, workflow))
-        monitor, outcome = _shared_loop_monitor(), Future[T]()
-        with monitor.hosting(tenant, outcome) as guest:
-            execution.lag = lambda: guest.lag
-            _submit(monitor.loop, lambda: _as_tenant(tenant, workflow), outcome)
-            with contextlib.suppress(concurrent.futures.CancelledError):
-                outcome.exception()
+    if threading.current_thread() is not threading.main_thread():
+        return run_as_guest(_shared_loop_monitor(), execution, workflow)
+    with setting(current_tenant, tenant := Tenant(execution)):
+        return _run_until_complete(main_loop_monitor(os.getpid()).loop, _as_tenant(tenant, workflow))
+
+
+def run_as_guest(monitor: BlockMonitor, execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    """Run a workflow on the loop of a monitor, which another thread drives."""
+    tenant, outcome = Tenant(execution), Future[T]()
+    with setting(current_tenant, tenant), monitor.hosting(tenant, outcome) as guest:
+        execution.lag = lambda: guest.lag
+        _submit(monitor.loop, lambda: _as_tenant(tenant, workflow), outcome)
+        with contextlib.suppress(concurrent.futures.CancelledError):
+            outcome.exception()
     return run_on_new_loop(execution, workflow) if outcome.cancelled() else outcome.result()
 
 
@@ -85,10 +89,11 @@ def _shared_loop_monitor() -> BlockMonitor:
 
 
 @functools.lru_cache(maxsize=1)
-def _main_loop(_pid: int) -> asyncio.AbstractEventLoop:
-    loop = BaseLoop()
+def main_loop_monitor(_pid: int) -> BlockMonitor:
+    """Return the monitor of the main thread's loop, which runs only during a call of that thread."""
+    loop = SharedLoop(threading.main_thread())
     atexit.register(loop.close)
-    return loop
+    return BlockMonitor(loop)
 
 
 async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:

@@ -146,14 +146,15 @@ class _Timer:
 
 
 class SharedLoop(BaseLoop):
-    """The loop of a worker. It runs until the process exits, and :mod:`.blocks` monitors it.
+    """A loop that :mod:`.blocks` monitors. Unless it is given a thread, it has its own, which runs it until the process exits.
 
     After a block, a response and its timeout may both be due. The timer then waits for GRACE, so that the response wins.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, thread: threading.Thread | None = None) -> None:
         super().__init__()
-        self.thread = threading.Thread(target=contextvars.Context().run, args=(self._drive,), name="hawserdb loop", daemon=True)
+        drive = functools.partial(contextvars.Context().run, self._drive)
+        self.thread = thread or threading.Thread(target=drive, name="hawserdb loop", daemon=True)
         self.call: Call | None = None
         self.turn = 0  # changes whenever a callback of a tenant begins or ends
         self.after_block: Callable[[Call | None], None] = lambda _: None
@@ -166,7 +167,8 @@ class SharedLoop(BaseLoop):
         if self._is_pinged:
             return True
         self._is_pinged = True
-        self.call_soon_threadsafe(self._pong, time.monotonic())
+        with contextlib.suppress(RuntimeError):  # the main thread closes its loop at exit
+            self.call_soon_threadsafe(self._pong, time.monotonic())
         return False
 
     def _pong(self, sent_at: float) -> None:

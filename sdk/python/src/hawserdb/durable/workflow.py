@@ -65,6 +65,7 @@ from .journal import (
 )
 from .limit import DEFINED, Limit, limit_labels
 from .loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
+from .main_loop import MainLoopCall, is_main_thread
 from .policy import PAUSE
 from .queued import ChildClaims, await_message
 from .resume import resume
@@ -330,7 +331,10 @@ class WorkflowFunction(Callee[P, R]):
             raise TypeError(f"this call would block the event loop; use await {self.name}.run_async(...)")
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
-        return self._execute(agent_of(id, hawser), ttl, skip_time)
+        execute = functools.partial(self._execute, agent_of(id, hawser), ttl, skip_time)
+        if inspect.iscoroutinefunction(self._function) and not self._loop_per_run and is_main_thread():
+            return MainLoopCall(id).drive(execute)
+        return execute()
 
     @overload
     async def run_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
