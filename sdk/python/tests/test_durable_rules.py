@@ -413,19 +413,42 @@ def test_many_waiting_children_are_listed_replayed_and_cancelled(program, db):
     assert sorted(run.state for run in durable.list("a", ended=True)) == ["cancelled"] * 40 + ["done"]
 
 
+TRACE = """
+class Trace:
+    def __init__(self):
+        self.id = random.random()
+"""
+
+
+def test_an_argument_with_a_random_attribute_keeps_its_record_beside_a_queued_task(program):
+    top = TRACE + ACCOUNT.replace("SESSION", "0").replace("OPTIONS", "").replace("balance(self)", "balance(self, trace)")
+    lines = [
+        "trace, ready = Trace(), asyncio.Event()",
+        "async def second():",
+        "    found = await Account('bob').balance(trace)",
+        "    ready.set()",
+        "    return found",
+        "found = [await Account('anna').balance(trace), (await asyncio.gather(second(), ready.wait()))[0]]",
+    ]
+    assert program.deploy(*lines, WAIT, "return found", top=top) == "sleeping"
+    assert program.go(days=901) == calls == ["anna", "bob"]
+
+
+@pytest.mark.parametrize("argument", ["None", "trace"])
 @pytest.mark.parametrize("change", ["self.turns + 1", "1 - self.turns"])
-def test_steps_that_change_their_objects_keep_their_results(program, change):
-    top = f"""
+def test_steps_that_change_their_objects_keep_their_results(program, change, argument):
+    top = f"""{TRACE}
 class Agent:
     def __init__(self, name):
         self.name, self.turns = name, 0
     @durable.step
-    async def think(self):
+    async def think(self, trace):
         self.turns = {change}
         return note(self.name + str(random.random()))
 async def talk(agent, slots):
+    trace = Trace()
     async with slots:
-        return [await agent.think() for _ in range(4)]
+        return [await agent.think({argument}) for _ in range(4)]
 """
     lines = "slots = asyncio.Semaphore()", "found = await asyncio.gather(*(talk(Agent(name), slots) for name in 'ab'))"
     program.deploy(*lines, "found += [await talk(Agent('c'), slots)]", WAIT, "return sum(found, [])", top=top)

@@ -45,7 +45,7 @@ class Calls:
         self._indexes: dict[str, list[Index]] = {}
         self._numbers: dict[str, int] = {}
         self._functions: dict[Index, dict[str, None]] = collections.defaultdict(dict)  # by short name, and by anchor
-        self._states: dict[Index, set[str]] = collections.defaultdict(set)  # by function and arguments
+        self._states: dict[Index, set[str]] = collections.defaultdict(set)  # by function and arguments, and also by owner
         self._others: dict[str, set[str]] = collections.defaultdict(set)  # the field "others", by function
         self._by_anchor: dict[tuple[object, ...], list[str]] = collections.defaultdict(list)  # also those that are taken
         self._side_anchors = {short_digest(key) for key, record in records.items() if "side" in record}
@@ -64,7 +64,9 @@ class Calls:
         function, anchor, digests = record.get("fn", ""), record.get("anchor", ""), record["args"].split(" ")
         self._functions["name", name][function] = self._functions["anchor", anchor][function] = None
         self._others[function].update(record.get("others", ()))
-        self._states[function, digests[0]].add(state := _state_of(record)[1])
+        owner, state = _state_of(record)
+        self._states[function, digests[0]].add(state)
+        self._states[function, digests[0], owner].add(state)
         yield from [("name", name, function), ("anchor", anchor), ("anchor", anchor, function)]
         for digest in digests:
             yield from [("args", function, digest), ("call", name, function, digest), ("call", name, function, digest, state)]
@@ -112,7 +114,7 @@ class Calls:
             return successor
         key = key or self.similar(op, anchor, None)
         owner, state = _state_of(self._records.get(key, {}))
-        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self._has_twins(key))) else ""
+        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self._has_twins(op, key))) else ""
 
     def _successor(self, op: Operation, anchor: str) -> str:
         """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
@@ -131,17 +133,21 @@ class Calls:
             return _state_of(self._records[key])[0] != op.origin.owner, self._records[key].get("anchor", "") != anchor
 
         keys = [key for key in self._equal(op, self._names_of(op)) if not rank(key)[0] or self._has_same_code(key)]
-        if (key := min(keys, key=rank, default="")) and "side" in self._records[key] and self._has_twins(key):
+        if (key := min(keys, key=rank, default="")) and "side" in self._records[key] and self._has_twins(op, key):
             if program and program.has_queued_tasks:
                 self._reordered.add(op.function)
             if op.function in self._reordered:
                 return ""
         return key
 
-    def _has_twins(self, key: str) -> bool:
-        """Report whether only the state of their objects distinguishes a record from another one."""
+    def _has_twins(self, op: Operation, key: str) -> bool:
+        """Report whether only the state of their objects distinguishes a record from another one that may be a call's.
+
+        If the record has the call's owner, the records of other owners are not the call's.
+        """
         record = self._records[key]
-        return len(self._states[record.get("fn", ""), record["args"].partition(" ")[0]]) > 1
+        index, owner = (record.get("fn", ""), record["args"].partition(" ")[0]), _state_of(record)[0]
+        return len(self._states[(*index, owner) if owner == op.origin.owner else index]) > 1
 
     def _has_same_code(self, key: str) -> bool:
         return self._records[key].get("code") == self._code.digest
