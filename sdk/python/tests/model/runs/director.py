@@ -170,8 +170,11 @@ class Director:
                 check_stream(self.session, run)
             with self.stage.lock:
                 self.session.reference.now += hours
+                self.session.reference.advancing = hours
             self.session.note("advance", f"by {hours} hours")
             self.stage.node.advance(3600 * hours)
+            with self.stage.lock:
+                self.session.reference.advancing = 0
 
     # Operators.
 

@@ -166,6 +166,7 @@ class Reference:
         self.has_short_claims = has_short_claims  # a claim can then expire on a busy machine, without a fault
         self.runs: dict[str, Run] = {}
         self.now = 0.0
+        self.advancing = 0.0  # the hours of ``now`` that the node may not have reached yet
         self.changes = 0
 
     def tree(self, root: Run) -> Iterator[Run]:
@@ -194,7 +195,7 @@ class Reference:
     def reach(self, run: Run, execution: Execution, op: Op) -> None:
         execution.reached.add(op["id"])
         record = run.records[op["id"]]
-        record.earliest = min(record.earliest, self.now)
+        record.earliest = min(record.earliest, self.now - self.advancing)
         if op["kind"] == "child":
             name = f"{run.name}/{op['id']}"
             source = next(each for each in programs.operations(run.workflow["body"]) if each["id"] == op["id"])
