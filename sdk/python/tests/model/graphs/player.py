@@ -9,6 +9,7 @@ Only one running server takes over threads at a time. So a lease that expires on
 from __future__ import annotations
 
 import collections
+import contextlib
 import os
 import signal
 import time
@@ -17,7 +18,7 @@ from typing import Any
 
 from langgraph.checkpoint.memory import InMemorySaver
 
-from hawserdb import AgentInfo
+from hawserdb import AgentInfo, NotFound
 from hawserdb.langgraph import HawserSaver
 from model.graphs import readers
 from model.graphs.application import Application, View, config_of, human_text
@@ -295,8 +296,9 @@ class Player:
                 if not parent.pending_writes or len(read.pending_writes) != len(parent.pending_writes):
                     message = f"the history lacks the writes of step {child.metadata['step']}"
                     raise Violation(Invariant.STATE, "results", message, self._facts)
-        versions = self._saver.agent(self._request["thread"]).versions() if listed else ()
-        self._stage.count("carried writes", len(listed.keys() & {version.labels.get("carries") for version in versions}))
+        with contextlib.suppress(NotFound):  # the check of the streams reports a wrong agent
+            versions = self._saver.agent(self._request["thread"]).versions() if listed else ()
+            self._stage.count("carried writes", len(listed.keys() & {version.labels.get("carries") for version in versions}))
 
     def _facts_of(self, request: Part, view: View) -> set[str]:
         """Return the facts that are known before a request starts."""
