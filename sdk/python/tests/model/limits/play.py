@@ -250,7 +250,8 @@ class Operator:
         with self.stage.lock:
             self.reference.advance(hours)
             self.reference.earliest += hours if self.is_at_rest else 0
-            if self._paused():  # the waiting call of a paused worker may use up a start
+            # A start may go to the waiting call of a paused worker, or to a run whose own start a fault has lost.
+            if self._paused() or any(call.is_lapsed for call in self.reference.calls):
                 self.reference.doubted = self.reference.now
             self._note("advance", f"to hour {self.reference.now}")
         self.stage.node.advance(hours * HOUR)

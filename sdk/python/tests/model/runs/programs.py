@@ -150,8 +150,11 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
             segments[-1] += operations([op])
     for segment in segments:
         waits = collections.Counter(op["kind"] for op in segment if op["kind"] in WAITS and "key" not in op)
-        if any("edit" in op for op in segment) and max(waits.values(), default=0) > 1:
+        edited = [op for op in segment if "edit" in op]
+        if edited and max(waits.values(), default=0) > 1:
             return False
+        if len(edited) > 1 and any(op["edit"] == "duration" and "key" not in op for op in edited):
+            return False  # a wait whose anchor and duration both change is new
     return True
 
 

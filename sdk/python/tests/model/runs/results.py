@@ -64,15 +64,17 @@ def check_stream(session: Session, run: Run) -> None:
     if session.announces:
         check_announcements(session, run)
     calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
-    receipts = {name: call.receipt for name, call in calls if run.records[name].outcomes == [call.receipt]}
+    recorded = {name: call for name, call in calls if run.records[name].outcomes == [call.receipt]}
     is_recent = all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
-    if not receipts or not is_recent:  # streams expire, and an archive has none
+    if not recorded or not is_recent:  # streams expire, and an archive has none
         return
     steps, _ = read_stream(session, run)
-    for name, receipt in receipts.items():
+    for name, call in recorded.items():
         shown = [
             value for values in steps.values() for value in values if isinstance(value, str) and re.match(rf"{name}[ #]", value)
         ]
-        if shown != [f"{name} begins", receipt]:
-            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {receipt}", [run.ops()[name]])
+        expected, op = [f"{name} begins", call.receipt], run.ops()[name]
+        is_late = op.get("once") and call.is_interrupted  # a former owner records such an outcome, but cannot stream
+        if shown != (expected[: len(shown)] if is_late else expected):
+            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}", [op])
     session.stage.count("streams")
