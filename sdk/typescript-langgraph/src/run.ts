@@ -55,6 +55,8 @@ export class Run implements Active {
   input: unknown;
   /** How the run has ended. */
   outcome: Outcome | undefined;
+  /** Whether LangGraph has drained a task. If another task of the step asks a question, the run ends without an error. */
+  hasDrainedTask = false;
   /** Called when the run has ended. */
   onEnd: (() => void) | undefined;
   readonly #log: ThreadLog;
@@ -194,10 +196,13 @@ export class RunHandler extends BaseCallbackHandler {
 
   override async handleChainEnd(_outputs: unknown, id: string): Promise<void> {
     // "waiting" is not saved for a finished run, whose last checkpoint has already set the status.
-    await this.#runs.get(id)?.end("waiting");
+    const run = this.#runs.get(id);
+    await run?.end(run.hasDrainedTask ? "drained" : "waiting");
   }
 
-  override async handleChainError(error: unknown, id: string): Promise<void> {
+  override async handleChainError(error: unknown, id: string, parent = ""): Promise<void> {
+    const root = this.#runs.get(parent);
+    if (root && outcomeOf(error) === "drained") root.hasDrainedTask = true;
     await this.#runs.get(id)?.end(outcomeOf(error));
   }
 }

@@ -207,6 +207,26 @@ it("resumes a drained run, and does not count the drains", async () => {
   expect([await takeOver(saver, graph), calls]).toEqual([1, ["work"]]);
 });
 
+it("resumes a subgraph that was drained beside a question", async () => {
+  const [saver, control] = [saverWith(), new RunControl()];
+  const builder: Any = new StateGraph(State);
+  let isDrained = false;
+  const ask = async () => {
+    await vi.waitFor(() => expect(isDrained).toBe(true), { timeout: 60_000 }); // LangGraph reports the later of the two
+    return { log: [interrupt("sure?")] };
+  };
+  const handleChainError = () => {
+    isDrained = true;
+  };
+  builder.addNode("ask", ask).addEdge(START, "ask");
+  builder.addNode("inner", chain({ first: () => void control.requestDrain("sigterm"), second: note("second") }));
+  const graph = saver.track(builder.addEdge(START, "inner").compile({ checkpointer: saver }));
+  const run = graph.invoke({ log: [] }, { ...at, control, callbacks: [{ handleChainError }] });
+  await run.catch((error: Error) => expect(error.name).toBe("GraphDrained"));
+  expect([calls, (await labels()).status]).toEqual([[], undefined]);
+  expect([await takeOver(saver, graph), calls, (await labels()).status]).toEqual([1, ["second"], "waiting"]);
+});
+
 it("continues an answered thread with its config and breakpoints", async () => {
   const saver = saverWith();
   const ask = (_: unknown, config: Any) => ({ log: [interrupt("sure?"), config.configurable.user] });

@@ -64,6 +64,7 @@ class Run:
         self._saves_command = False  # whether the run begins by saving the writes of a Command
         self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
         self._ended_tasks: tuple[str, dict[str, str]] = "", {}  # a checkpoint, and the first channel that each task has written
+        self._has_open_tasks = False  # whether some task of that checkpoint has not ended
         self.stream: GraphStream | None = None
         self.lock: Hold | None = None
         """The lock of ``writers="one"``."""
@@ -195,7 +196,8 @@ class Run:
         ended[task] = next((channel for channel in channels if channel in (INTERRUPT, ERROR)), "")
         if not self.has_asked(record.id) or ERROR in ended.values():
             return False
-        return tasks <= {*ended, *(write.task for write in record.writes if write.index >= 0)}
+        self._has_open_tasks = not tasks <= {*ended, *(write.task for write in record.writes if write.index >= 0)}
+        return not self._has_open_tasks
 
     def begin(self, record: Record | None) -> None:
         """Register the run after ``prepare``. It starts at ``record``."""
@@ -303,6 +305,8 @@ class Run:
         if not loop:
             return False
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
+        if status == WAITING and loop.is_draining and self._has_open_tasks and self.has_asked(self._log.newest):
+            status = DRAINED  # LangGraph reports only the question if it drains a subgraph in the same step
         labels = {STATUS: status}
         takeover = self._takeover
         if error and self._log.is_served:  # a sync node can outlive its run, and must not save under the server's next claim

@@ -211,6 +211,12 @@ class Loop:
         """Whether the graph has no work left."""
         return getattr(self._loop, "status", "") == "done"
 
+    @property
+    def is_draining(self) -> bool:
+        """Whether the run's ``RunControl`` has been asked to drain."""
+        control = getattr(self.config["configurable"].get(RUNTIME), "control", None)
+        return bool(control and control.drain_requested)
+
     def unread_position(self) -> object:
         """Return None unless the stream waits for its reader. Otherwise return a value that changes when the stream is read."""
         frame = self._frame

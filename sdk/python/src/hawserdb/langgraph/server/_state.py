@@ -71,6 +71,11 @@ def questions(state: StateSnapshot) -> list[Any]:
     return [each for task in state.tasks if task.result is None for each in task.interrupts]
 
 
+def has_drained_task(state: StateSnapshot) -> bool:
+    """Report whether a task has stopped without an outcome beside a question, as a subgraph does at a drain."""
+    return bool(questions(state)) and any(task.result is None and not (task.interrupts or task.error) for task in state.tasks)
+
+
 def status_of(state: StateSnapshot) -> str:
     """Return the status of a thread that has no open run."""
     return "interrupted" if state.next or questions(state) else "idle"

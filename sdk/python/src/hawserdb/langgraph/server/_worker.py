@@ -24,7 +24,7 @@ from ._events import END, START, EventWriter, Part
 from ._invoke import invoke
 from ._local import check_run
 from ._records import PREFIX, log, retried
-from ._state import BREAKPOINT, OWN_TIMEOUT, questions, snapshot, status_of
+from ._state import BREAKPOINT, OWN_TIMEOUT, has_drained_task, questions, snapshot, status_of
 from ._tasks import background
 from ._wire import Json, pick, plain
 
@@ -168,7 +168,11 @@ class Attempt:
             cancellation.result()
             return {"status": "interrupted"}
         try:
-            self._is_idle, self._has_returned = not graph.result(), True
+            self._is_idle = not graph.result()
+            may_be_drained = not self._is_idle and self._backend.draining.is_set()  # LangGraph reports a question instead
+            if may_be_drained and has_drained_task(await snapshot(self._backend, self._thread, self._run["user"])):
+                return None
+            self._has_returned = True
         except GraphDrained:
             return None
         except (Exception, asyncio.CancelledError) as error:
