@@ -46,7 +46,7 @@ func claimAll(t *testing.T, worker *client.Client) map[string]string {
 // Each route gets the name of a limit, and uses the agent chat/acme/NAME.
 func TestQueues_TenantCannotUseAnotherLimit(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		c := simtest.StartCluster(t, 3)
+		c := startWithQueues(t)
 		admin := as(t, c, c.Leader(), guarded(t, c))
 		rule := client.AccessRule{Identity: "acme", Role: "write", Namespace: hawser.DefaultNamespace, Prefix: "chat/acme"}
 		acme := as(t, c, (c.Leader()+1)%3, identity(t, admin, rule))

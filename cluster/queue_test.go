@@ -14,10 +14,26 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
+
+// startWithQueues starts three nodes, and waits for their newest feature level. Agents that are saved
+// earlier are indexed in the background, so a call that does not wait may miss them.
+func startWithQueues(t *testing.T) *hawsertest.Cluster {
+	t.Helper()
+	c := simtest.StartCluster(t, 3)
+	c.Eventually("the feature level is raised", func() error {
+		status, err := c.Client().Cluster().Status(t.Context())
+		if err == nil && status.FeatureLevel < fsm.MaxLevel {
+			err = fmt.Errorf("the level is %d", status.FeatureLevel)
+		}
+		return err
+	})
+	return c
+}
 
 // askDue starts a ClaimDue call that registers the prefix "chat" as a queue, and waits for one due
 // agent under it.
@@ -123,7 +139,7 @@ func TestClaimDue_AfterFailures(t *testing.T) {
 func TestClaimDue_ManyStatesThroughAFollower(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		const agents = 16
-		c := simtest.StartCluster(t, 3)
+		c := startWithQueues(t)
 		for i := range agents {
 			saveDue(t, c.Client(), fmt.Sprint("chat/", i), make([]byte, 200<<10), client.WakeAt("chat", time.Time{}))
 		}
@@ -218,7 +234,7 @@ func TestWakeAt_ChecksTheQueue(t *testing.T) {
 // backlog within seconds after that worker has gone.
 func TestClaimDue_ReplacesOnlyUnusedLimits(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		c := simtest.StartCluster(t, 3)
+		c := startWithQueues(t)
 		ask := func(node int, definition string, wait time.Duration) <-chan []client.DueClaim {
 			worker, got := as(t, c, node, ""), make(chan []client.DueClaim, 1)
 			go func() {
