@@ -15,6 +15,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NoReturn, TypeVar
 
 from .._base.errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
+from .._base.signatures import signature_of
 from .._codec.convert import convert
 from .._tasks.waits import Wait
 from .effect_stream import EffectStream
@@ -53,7 +54,7 @@ def bind(
     if key_as in kwargs:
         raise TypeError(f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument")
     try:
-        inspect.signature(call, follow_wrapped=False).bind(*args, **kwargs, **({key_as: ""} if key_as else {}))
+        signature_of(call, follow_wrapped=False).bind(*args, **kwargs, **({key_as: ""} if key_as else {}))
     except ValueError:  # a built-in function without a signature
         pass
     except TypeError as error:

@@ -17,6 +17,7 @@ from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
 from .._base.names import program_of
+from .._base.signatures import signature_of
 from .._engine.journal import short_digest
 from .._engine.operation import Origin
 from . import functions
@@ -112,7 +113,7 @@ def _wrap(
     _modules[name][full_name] = module
     functions.declared.add(full_name)
     is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[2] and not inspect.ismethod(function)
-    signature = functools.cache(lambda: inspect.signature(function))
+    signature = functools.cache(lambda: signature_of(function))
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
     _patch_thread_pools()

@@ -14,6 +14,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from .._base.errors import Invalid
+from .._base.signatures import signature_of
 from .._codec import state as _state
 from .._codec.values import printable
 from .._workers.queue import CONCURRENCY, DEFINITION, LIMIT, RATE
@@ -93,7 +94,7 @@ class Limit:
         """Return the key for the arguments of a workflow's function, as JSON, which is the same in every process."""
         if self.key is None:
             return ""
-        bound = inspect.signature(function).bind_partial(None, *args, **kwargs)
+        bound = signature_of(function).bind_partial(None, *args, **kwargs)
         bound.apply_defaults()
         named = dict([*bound.arguments.items()][1:]) | bound.kwargs
         return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[0].decode()[1:-1]
@@ -121,7 +122,7 @@ def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: fl
 def _call_with(function: Callable[..., object], args: Sequence[Any], named: Mapping[str, Any]) -> object:
     """Call a function with the arguments that its parameters name, or else with as many positional arguments as it takes."""
     try:
-        wanted = inspect.signature(function).parameters.values()
+        wanted = signature_of(function).parameters.values()
     except (TypeError, ValueError):  # some built-in functions have no signature
         return function(*args[:1])
     if all(one.name in named and one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in wanted):

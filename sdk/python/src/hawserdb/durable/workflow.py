@@ -22,6 +22,7 @@ from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, cast, overloa
 
 from .._base.errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from .._base.names import program_of
+from .._base.signatures import signature_of
 from .._base.tags import Tagging, checked_tags
 from .._base.version import Version
 from .._client.aio import _call, _poll
@@ -174,7 +175,7 @@ class WorkflowFunction(Callee[P, R]):
         """Return arguments in a form in which positional and keyword arguments compare equal."""
         if not kwargs:
             return tuple(args), kwargs
-        bound = inspect.signature(self._function).bind(None, *args, **kwargs)
+        bound = signature_of(self._function).bind(None, *args, **kwargs)
         return bound.args[1:], dict(sorted(bound.kwargs.items()))
 
     def _limit_of(self, state: Mapping[str, Any], *, strict: bool = True) -> dict[str, Any]:
@@ -477,7 +478,7 @@ class WorkflowFunction(Callee[P, R]):
 def _refusal(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], *, follow_wrapped: bool) -> str:
     """Return why a workflow's function cannot take some arguments, or an empty string."""
     try:
-        inspect.signature(function, follow_wrapped=follow_wrapped).bind(None, *args, **kwargs)
+        signature_of(function, follow_wrapped=follow_wrapped).bind(None, *args, **kwargs)
     except TypeError as error:
         return str(error)
     return ""
