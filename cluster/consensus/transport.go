@@ -40,6 +40,7 @@ const maxRPCsInFlight = 1
 //   - Batch sizes and RPC timeouts adapt to the speed of the link; see linkRate.
 //   - Requests and heartbeats without new information are delayed; see transport_idle.go.
 //   - The leader sends commands while it writes them to its own log; see transport_early.go.
+//   - A request commits no entry that it does not confirm; see limitCommitIndex.
 //   - Entries are verified before raft sees them. Raft never receives a snapshot, after which it
 //     could reject all entries (raft#697); see transport_receive.go.
 //   - After the replica fails, the transport neither sends nor receives.
@@ -163,6 +164,7 @@ func (t *transport) send(id raft.ServerID, target raft.ServerAddress, args *raft
 	link, began := t.streams.links.get(string(target)), time.Now()
 	entries, size := link.fit(args.Entries, t.batchTime)
 	args.Entries = entries
+	limitCommitIndex(args)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if took := time.Since(began); err == nil || took >= t.timeout {
 		link.observe(size, took, err != nil)

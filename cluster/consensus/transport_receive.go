@@ -63,6 +63,7 @@ func (t *transport) receive(rpc raft.RPC) {
 			rpc.Respond(&raft.AppendEntriesResponse{}, fmt.Errorf("refused damaged entries: %w", err))
 			return
 		}
+		limitCommitIndex(req)
 		skipCovered(req, t.receiver.Emptied())
 		if len(req.Entries) > 0 && t.receiver.Behind() {
 			t.wg.Go(func() { t.throttle(); t.forward(rpc) })
@@ -77,6 +78,17 @@ func (t *transport) receive(rpc raft.RPC) {
 		return
 	}
 	t.forward(rpc)
+}
+
+// limitCommitIndex lowers the commit index of req to the last index at which req proves that the
+// follower's log matches the leader's (figure 3.1 of Ongaro's thesis). Raft commits up to the
+// follower's own last index instead, which may be an uncommitted entry of an earlier leader.
+//
+// The receiver applies the limit because leaders of older releases do not, and the sender applies it
+// because followers of older releases do not.
+func limitCommitIndex(req *raft.AppendEntriesRequest) {
+	confirmed := req.PrevLogEntry + uint64(len(req.Entries))
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, confirmed)
 }
 
 // skipCovered removes from req the entries covered by a snapshot that emptied the log. A leader
@@ -94,11 +106,6 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 		req.PrevLogTerm, req.Entries = req.Entries[covered-1].Term, req.Entries[covered:]
 	}
 	req.PrevLogEntry = snapshot.index
-	if len(req.Entries) == 0 {
-		// Clear the commit index. Otherwise raft would commit up to its own last index, although
-		// the leader has not confirmed the entries up to that index.
-		req.LeaderCommitIndex = 0
-	}
 }
 
 // Candidate implements receiver. It lets this replica vote for a candidate that is missing from its

@@ -10,8 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Claim: skipCovered leaves only the entries after the snapshot in an AppendEntries request. If no
-// entry is left, the request commits nothing.
+// Claim: skipCovered leaves only the entries after the snapshot in an AppendEntries request.
 func TestSkipCovered(t *testing.T) {
 	request := func(previous entryID, last, commit uint64) raft.AppendEntriesRequest {
 		return raft.AppendEntriesRequest{
@@ -24,8 +23,8 @@ func TestSkipCovered(t *testing.T) {
 		sent, want raft.AppendEntriesRequest
 	}{
 		{"heartbeat", request(entryID{}, 0, 0), request(entryID{}, 0, 0)},
-		{"ends before", request(entryID{}, 4, 9), request(snapshot, 5, 0)},
-		{"ends with it", request(entryID{1, 1}, 5, 9), request(snapshot, 5, 0)},
+		{"ends before", request(entryID{}, 4, 9), request(snapshot, 5, 9)},
+		{"ends with it", request(entryID{1, 1}, 5, 9), request(snapshot, 5, 9)},
 		{"reaches beyond", request(entryID{1, 1}, 7, 9), request(snapshot, 7, 9)},
 		{"follows", request(entryID{6, 2}, 7, 9), request(entryID{6, 2}, 7, 9)},
 	} {
