@@ -130,7 +130,9 @@ def test_the_check_finds_each_kind_of_use(source):
 
 @pytest.mark.parametrize("adapter", [name for name in ADAPTERS if (SOURCE / name / "compat.py").exists()])
 def test_the_tested_releases_are_the_pinned_ones(adapter):
-    tested = re.findall(r'Release\(\s*"[^"]+",\s*"([^"]+)",\s*"([^"]+)"', (SOURCE / adapter / "compat.py").read_text())
+    """A library with ``warns=False`` comes with a framework, and has no pin."""
+    lines = [line for line in (SOURCE / adapter / "compat.py").read_text().splitlines() if "warns=False" not in line]
+    tested = re.findall(r'Release\(\s*"[^"]+",\s*"([^"]+)",\s*"([^"]+)"', "\n".join(lines))
     assert tested
     assert set(map("==".join, tested)) <= set((SDK / "python/tests/frameworks/requirements.txt").read_text().split())
 

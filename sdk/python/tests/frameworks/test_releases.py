@@ -39,38 +39,20 @@ def test_a_newer_compatible_release_works_with_one_warning(adapter, monkeypatch,
     assert all("not 99.0.0" in message for message in caplog.messages)
 
 
-@pytest.mark.parametrize(
-    ("adapter", "path"),
-    [
-        (langchain, "langgraph._internal._constants.CONFIG_KEY_READ"),
-        (langgraph, "langgraph._internal._typing.MISSING"),
-        (openai, "agents.memory.session._await_mutation"),
-        (pydantic_ai, "pydantic_ai._enqueue.run_queue"),
-    ],
-)
-def test_a_failed_private_import_names_the_tested_release(adapter, path, monkeypatch):
-    monkeypatch.delattr(path)
-    with pytest.raises(ImportError, match=f"does not work with .*{path.rpartition('.')[2]}.*pip install .*=="):
-        import_again(adapter)
-
-
-def test_a_changed_key_of_langgraph_causes_a_warning(monkeypatch, caplog):
+def test_a_changed_key_of_langgraph_is_refused(monkeypatch):
     monkeypatch.setattr("langgraph._internal._constants.CONFIG_KEY_RESUMING", "other")
+    with pytest.raises(ImportError, match=r"the value of langgraph._internal._constants.CONFIG_KEY_RESUMING has changed"):
+        import_again(langgraph)
+
+
+def test_a_method_that_a_tracer_has_replaced_is_accepted(monkeypatch):
+    monkeypatch.setattr("langgraph.pregel.main.Pregel.stream", lambda *args, **kwargs: None)
     import_again(langgraph)
-    assert "may not work: the value of langgraph._internal._constants.CONFIG_KEY_RESUMING has changed" in caplog.text
 
 
 @pytest.mark.parametrize(("module", "adapter"), [("langgraph.caller", langgraph), ("pydantic_ai.release", pydantic_ai)])
 def test_the_released_module_names_still_import(module, adapter):
     assert importlib.import_module("hawserdb." + module).RELEASE is adapter.RELEASE
-
-
-@pytest.mark.parametrize("adapter", ADAPTERS)
-def test_a_missing_part_is_refused(adapter, monkeypatch):
-    path = next(iter(adapter.PARTS))
-    monkeypatch.delattr(path)
-    with pytest.raises(ImportError, match=f"does not work with .*{path.rpartition('.')[2]}.*=={adapter.RELEASE.tested}$"):
-        adapter.RELEASE.check(adapter.PARTS)
 
 
 def test_changed_parameters_are_refused(monkeypatch):
@@ -84,3 +66,12 @@ def test_a_newer_minor_release_causes_a_warning(monkeypatch, caplog, installed, 
     monkeypatch.setattr(importlib.metadata, "version", lambda _: installed)
     _release.Release("LangChain", "langchain", "1.7.0").check({})
     assert (f"tested with 1.7.0, not {installed}" in caplog.text) == warns
+
+
+def test_refuse_newer_accepts_only_tested_minor_releases(monkeypatch):
+    release = _release.Release("LangGraph", "langgraph", "1.3.5", oldest="1.2")
+    monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.3.9")
+    release.refuse_newer()
+    monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.4.0a1")
+    with pytest.raises(ImportError, match=r"LangGraph 1.4.0a1: .* not tested. The tested range is langgraph>=1.2,<1.4; "):
+        release.refuse_newer()

@@ -23,6 +23,11 @@ from .._store.several import Saving, load_all
 from .._transport.folder import is_folder
 
 with extra("adk"):
+    import google.adk as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
+
+from . import compat
+
+with compat.RELEASE.checked({}):
     from google.adk.errors import StaleSessionError
     from google.adk.errors.already_exists_error import AlreadyExistsError
     from google.adk.errors.session_not_found_error import SessionNotFoundError
@@ -30,8 +35,6 @@ with extra("adk"):
     from google.adk.platform import time, uuid
     from google.adk.sessions import BaseSessionService, Session, State
     from google.adk.sessions.base_session_service import GetSessionConfig, ListSessionsResponse
-
-from . import compat
 
 HEAD = "adk.session"  # the labels that repeat a session's first line, for listings
 

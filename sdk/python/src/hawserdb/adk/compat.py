@@ -9,17 +9,19 @@ and a session has no public field for the version that it was loaded from.
 
 from __future__ import annotations
 
-from google.adk.events import Event
-from google.adk.sessions import BaseSessionService, Session
-
 from .._adapters.release import Release
 
 RELEASE = Release("Google ADK", "google-adk", "2.17.1")
-_METHODS = ("_apply_temp_state", "_trim_temp_delta_state", "_commit_event_to_session")
-PARTS = {f"google.adk.sessions.BaseSessionService.{name}": "" for name in _METHODS}
+PARTS = {
+    "google.adk.sessions.BaseSessionService._apply_temp_state": "",
+    "google.adk.sessions.BaseSessionService._trim_temp_delta_state": "",
+    "google.adk.sessions.BaseSessionService._commit_event_to_session": "",
+    "google.adk.sessions.Session._storage_update_marker": "",
+}
 
-RELEASE.check(PARTS)
-RELEASE.warn({"google.adk.sessions.Session._storage_update_marker": ""}, "appending events may fail")
+with RELEASE.checked(PARTS):
+    from google.adk.events import Event
+    from google.adk.sessions import BaseSessionService, Session
 
 
 def version_of(session: Session) -> str | None:

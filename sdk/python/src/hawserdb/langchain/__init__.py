@@ -25,6 +25,11 @@ from ..durable import AsyncRun, Run
 from ..durable.execution import inside, setting
 
 with extra("langchain"):
+    import langchain as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
+
+from . import compat
+
+with compat.RELEASE.checked({}):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
     from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
     from langchain_core.messages import BaseMessage, SystemMessage, ToolMessage, messages_from_dict, messages_to_dict
@@ -36,8 +41,6 @@ with extra("langchain"):
     from typing_extensions import NotRequired, TypedDict
 
     from .._adapters.langchain_tokens import ModelCalls, TokenHandler
-
-from . import compat
 
 COMMANDS = JsonPlusSerializer()
 FIELD = "hawser_middleware"  # a state field with the middleware's token; it appears in no input, output or checkpoint

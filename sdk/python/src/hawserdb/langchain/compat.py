@@ -9,16 +9,18 @@ import functools
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from langchain_core.language_models import BaseChatModel
-from langchain_core.messages import BaseMessage
-from langchain_core.outputs import LLMResult
-from langchain_core.runnables import RunnableConfig
-
+from .._adapters.compat import LANGCHAIN_CORE
 from .._adapters.release import Release
 
 RELEASE = Release("LangChain", "langchain", "1.7.0")
-PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
 LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5")
+PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
+
+with LANGCHAIN_CORE.checked(PARTS):
+    from langchain_core.language_models import BaseChatModel
+    from langchain_core.messages import BaseMessage
+    from langchain_core.outputs import LLMResult
+    from langchain_core.runnables import RunnableConfig
 
 with LANGGRAPH.checked({}):
     from langgraph._internal._constants import CONFIG_KEY_READ
@@ -36,7 +38,6 @@ def wrap_chat_models(
     around_async: Callable[[Callable[[], Awaitable[LLMResult]], Batches], Awaitable[LLMResult]],
 ) -> None:
     """Pass each call of a chat model to a function, because no hook of LangChain surrounds other middleware's hooks."""
-    RELEASE.check(PARTS)
     generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
 
     @functools.wraps(generate)

@@ -6,11 +6,16 @@
 from .._base.extra import extra
 
 with extra("langgraph"):
-    from ._migrate import copy_threads, verify_threads
-    from .errors import CannotResume, CheckpointGone, ConcurrentRun
-    from .resumer import Resumer
-    from .saver import HawserSaver
-    from .store import HawserStore
+    import langgraph as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
+
+    from . import compat
+
+    with compat.RELEASE.checked({}):
+        from ._migrate import copy_threads, verify_threads
+        from .errors import CannotResume, CheckpointGone, ConcurrentRun
+        from .resumer import Resumer
+        from .saver import HawserSaver
+        from .store import HawserStore
 
 __all__ = [
     "CannotResume",

@@ -23,35 +23,39 @@ from itertools import compress, repeat
 from types import FrameType
 from typing import Any, TypeVar
 
-import ormsgpack
-from langchain_core.callbacks import BaseCallbackHandler
-from langchain_core.callbacks.manager import BaseRunManager
-from langchain_core.messages import BaseMessage
-from langgraph.channels.base import BaseChannel
-from langgraph.channels.delta import DeltaChannel
-from langgraph.checkpoint.base import WRITES_IDX_MAP, Checkpoint
-from langgraph.checkpoint.serde import types
-from langgraph.checkpoint.serde.base import SerializerProtocol
-from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
-from langgraph.checkpoint.serde.types import INTERRUPT
-from langgraph.constants import TAG_HIDDEN
-from langgraph.errors import GraphInterrupt
-
 from .._adapters.release import Release
 from .._client.aio import _call
 
+RELEASE = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2")
+CHECKPOINT = Release("LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1", oldest="4.3")
+POSTGRES = Release("LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0")
+PYDANTIC = Release("Pydantic", "pydantic", "2.14.4", warns=False)
+
+with RELEASE.checked({}):
+    import ormsgpack
+    from langchain_core.callbacks import BaseCallbackHandler
+    from langchain_core.callbacks.manager import BaseRunManager
+    from langchain_core.messages import BaseMessage
+    from langgraph._internal._typing import MISSING
+    from langgraph.channels.base import BaseChannel
+    from langgraph.channels.delta import DeltaChannel
+    from langgraph.constants import TAG_HIDDEN
+    from langgraph.errors import GraphInterrupt
+
+with CHECKPOINT.checked({}):
+    from langgraph.checkpoint.base import WRITES_IDX_MAP, Checkpoint
+    from langgraph.checkpoint.serde import types
+    from langgraph.checkpoint.serde.base import SerializerProtocol
+    from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+    from langgraph.checkpoint.serde.types import INTERRUPT
+
 T = TypeVar("T")
 DEPTH = 12  # stack frames that are searched; subclasses and wrappers of the saver add some
-RELEASE = Release("LangGraph", "langgraph", "1.3.5")
-CHECKPOINT = Release("LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1")
-POSTGRES = Release("LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0")
 PARTS = {
     "langgraph.pregel._loop.SyncPregelLoop.__enter__": "self",
     "langgraph.pregel._loop.AsyncPregelLoop.__aenter__": "self",
     "langgraph.pregel._loop.PregelLoop.tick": "self",
     "langgraph.pregel._loop.PregelLoop.after_tick": "self",
-    "langgraph.pregel.main.Pregel.stream": "self",
-    "langgraph.pregel.main.Pregel.astream": "self",
 }
 # LangGraph's keys in ``configurable``.
 DURABILITY, RUNTIME = "__pregel_durability", "__pregel_runtime"
@@ -62,21 +66,35 @@ PRIVATE_PREFIX = "__pregel_"  # begins all of these keys; LangGraph's debug outp
 ERROR_PREFIX = "__error"  # begins the names of the channels that a failed task writes
 NULL_TASK = "00000000-0000-0000-0000-000000000000"  # the task of the writes of a Command
 
-# The saver reads these parts with defaults, so a change would cause no error.
 _KEYS = {"DURABILITY": DURABILITY, "RUNTIME": RUNTIME, "RESUMING": RESUMING, "RESUME_MAP": RESUME_MAP, "REPLAY_STATE": REPLAYS}
-_FIELDS = "checkpoint checkpoint_config durability input interrupt_after interrupt_before manager status step stop tasks"
+_LOOP_FIELDS = (
+    *("checkpoint", "checkpoint_config", "config", "durability", "input", "interrupt_after", "interrupt_before", "manager"),
+    *("nodes", "specs", "status", "step", "stop", "tasks", "__init__.trigger_to_nodes"),
+)
+_STREAM_LOCALS = ("self", "stream", "interrupt_before", "interrupt_after")
 _READ = {
+    "langgraph._internal._constants.ERROR": "=__error__",
     "langgraph._internal._constants.NULL_TASK_ID": "=" + NULL_TASK,
+    "langgraph._internal._queue.SyncQueue.__init__._queue": "",
     **{f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key for name, key in _KEYS.items()},
-    **{f"langgraph.pregel._loop.PregelLoop.{name}": "" for name in _FIELDS.split()},
-    **{f"langgraph.pregel.main.Pregel.{name}": "" for name in ("bulk_update_state", "abulk_update_state")},
+    **{f"langgraph.pregel._loop.PregelLoop.{name}": "" for name in _LOOP_FIELDS},
+    **{f"langgraph.pregel.main.Pregel.{method}.{name}": "" for method in ("stream", "astream") for name in _STREAM_LOCALS},
+    **{f"langgraph.pregel.main.Pregel.{method}.self": "" for method in ("bulk_update_state", "abulk_update_state")},
 }
+_CHECKPOINT_PARTS = (
+    "base.BaseCheckpointSaver.get_delta_channel_history",
+    "base.BaseCheckpointSaver.aget_delta_channel_history",
+    "serde.jsonplus.JsonPlusSerializer.__init__.__unpack_ext_hook__",
+    "serde.jsonplus.JsonPlusSerializer.__init__._custom_unpack_ext_hook",
+)
+_TRANSCRIPT_CLASSES = ("_Transcript", "_TranscriptEntry", "_TranscriptRef", "_TranscriptWrite")
+_MODEL_SLOTS = ("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_private__")
 
-with RELEASE.checked({}):
-    from langgraph._internal._typing import MISSING
-
-RELEASE.warn(PARTS | _READ, 'takeover, stream=True and writers="one" may not work')
-CHECKPOINT.check({})
+RELEASE.check(PARTS | _READ)
+CHECKPOINT.check({f"langgraph.checkpoint.{path}": "" for path in _CHECKPOINT_PARTS})
+if CHECKPOINT.is_at_least("4.4"):
+    CHECKPOINT.check({f"langgraph.checkpoint.serde.types.{name}": "" for name in _TRANSCRIPT_CLASSES})
+PYDANTIC.check({f"pydantic.BaseModel.{name}": "" for name in _MODEL_SLOTS})
 
 # Transcripts have no public classes. These are None before langgraph-checkpoint 4.4.
 TranscriptWrite: Any = getattr(types, "_TranscriptWrite", None)

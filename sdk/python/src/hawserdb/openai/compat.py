@@ -18,28 +18,43 @@ import threading
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any, TypeVar, cast
 
-from agents import Agent, FunctionTool, ModelResponse, ModelSettings, TResponseInputItem, Usage
-from agents.memory import SessionABC
-from agents.tool_context import ToolContext
-
 from .._adapters.release import Release
 
-RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0")
-_USED = "response_terminal_failure_error response_error_event_failure_error normalize_response_id"
-_USED += " _response_usage_to_usage _requests_for_response_without_usage _extract_raw_usage_snapshot"
-PARTS = {
+RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0", oldest="0.24")
+CLIENT = Release("OpenAI's client", "openai", "3.76.1", warns=False)
+_RUN_LOOP_FUNCTIONS = (
+    *("response_terminal_failure_error", "response_error_event_failure_error", "normalize_response_id"),
+    *("_response_usage_to_usage", "_requests_for_response_without_usage", "_extract_raw_usage_snapshot"),
+)
+PARTS = {  # for durable runs
     "agents.run.AgentRunner.run": "self starting_agent input",
     "agents.run.AgentRunner.run_streamed": "self starting_agent input",
     "agents.FunctionTool._agent_instance": "",
-    **{f"agents.run_internal.run_loop.{name}": "" for name in _USED.split()},
+    "agents.FunctionTool.__post_init__.__agents_bind_function_tool__": "",
+    "agents.run_internal.session_persistence._session_get_items._get_items_with_generation": "",
+    "agents.run_internal.session_persistence._session_add_items._add_items_with_generation": "",
+    **{f"agents.run_internal.run_loop.{name}": "" for name in _RUN_LOOP_FUNCTIONS},
+}
+_SESSION_HOOKS = {
+    "agents.memory.SessionABC._take_history_window": "",
+    "agents.memory.SessionABC._windowed_get_items": "",
+    "agents.memory.OpenAIResponsesCompactionSession._run_compaction_locked._get_compaction_snapshot": "",
 }
 
 with RELEASE.checked({}):
+    from agents import Agent, FunctionTool, ModelResponse, ModelSettings, TResponseInputItem, Usage
+    from agents.memory import SessionABC
     from agents.memory.session import _await_mutation, _call_session_method, _get_session_wrapper
     from agents.run import get_default_agent_runner, set_default_agent_runner
     from agents.run_internal import run_loop
     from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
+    from agents.tool_context import ToolContext
+
+with CLIENT.checked({"openai._models.add_request_id._request_id": ""}):
     from openai._models import construct_type
+
+if RELEASE.is_at_least("0.28"):  # older releases lack some of these parts, and their sessions work without them
+    RELEASE.check(PARTS | _SESSION_HOOKS)
 
 _sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
 await_mutation = _await_mutation  # finishes a session's change although its caller is cancelled, as the SDK's sessions do
@@ -143,13 +158,13 @@ class _Invoker(_FailureHandlingFunctionToolInvoker):
 
     def __init__(self, original: _FailureHandlingFunctionToolInvoker, invoke: Invoke) -> None:
         vars(self).update(vars(original))
-        self._invoke = invoke
+        self.replacement = invoke
 
     def __agents_bind_function_tool__(self, function_tool: FunctionTool) -> _Invoker:
         return self
 
     async def __call__(self, ctx: ToolContext[Any], input: str) -> Any:  # noqa: A002
-        return await self._invoke(ctx, input)
+        return await self.replacement(ctx, input)
 
 
 def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:

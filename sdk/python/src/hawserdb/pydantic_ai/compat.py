@@ -37,14 +37,19 @@ _READ = {  # in addition to the names that the adapter imports
     "models.ModelRequestContext": "_usage_responses streaming",
     "external_events": "_current_waiter _IN_PROCESS_WAITER",
     "_usage_attribution": "record_request record_tool_call record_usage",
+    "_cancel.RunCancellation": "cancel cancel_requested timed_out __init__._tokens",
+    "_enqueue.PendingMessageQueue": "append_in_call_order __init__._capability_loads",
+    "_appended_messages.AppendedMessages": "messages start",
+    "_compaction_requests.CompactionRequests": "requested",
+    "durable_exec.DurabilityEngineSpec": "_records_unit_failures",
+    "durable_exec.BaseDurabilityCapability": "_bind_to_agent _bind_models _find_model_id __init__._models_by_id",
 }
 PARTS = {
     **{f"pydantic_ai.{path}": parameters for path, parameters in _PATCHED.items()},
     **{f"pydantic_ai.{path}.{name}": "" for path, names in _READ.items() for name in names.split()},
 }
-_OVERRIDDEN = ("_bind_to_agent", "_bind_models", "_find_model_id")
 
-with RELEASE.checked({"pydantic_ai.durable_exec.DurabilityEngineSpec._records_unit_failures": ""}):
+with RELEASE.checked(PARTS):
     from pydantic_ai import ModelMessage, ModelResponse, RunContext, UserError, _usage_attribution, external_events
     from pydantic_ai._agent_graph import _OutputSubmitted
     from pydantic_ai._appended_messages import append_to_history
@@ -58,11 +63,6 @@ with RELEASE.checked({"pydantic_ai.durable_exec.DurabilityEngineSpec._records_un
     from pydantic_ai.durable_exec import JSON_CODEC, BaseDurabilityCapability, DurabilityEngineSpec
     from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
     from pydantic_ai.models import Model
-
-RELEASE.warn(
-    {f"pydantic_ai.durable_exec.BaseDurabilityCapability.{name}": "" for name in _OVERRIDDEN},
-    "HawserDurability may reject models and toolsets",
-)
 
 OutputSubmitted = _OutputSubmitted  # replaces a model request if the run already has its output
 Processor = Callable[[RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]]
