@@ -62,8 +62,8 @@ class Attempt:
 class Attempts:
     """The world's handler. The stage's lock guards all attributes."""
 
-    def __init__(self, stage: Stage, language: str) -> None:
-        self._stage, self._language = stage, language
+    def __init__(self, stage: Stage) -> None:
+        self._stage = stage
         self.workers: dict[str, Worker] = {}
         self.all: dict[int, Attempt] = {}
         self.gates: set[tuple[str, str]] = set()  # the kind of a report, and an agent or "" for all agents
@@ -130,7 +130,7 @@ class Attempts:
         """Issue a result. An attempt that had begun before the result was recorded may be a former owner's late call."""
         if effect in self.results and attempt.receipt > self.results[effect][1]:
             text = f"attempt {attempt.receipt} calls the effect {effect} again, although its result was recorded"
-            raise Violation(Invariant.ONCE, "effect-repeats", text, [self._language])
+            raise Violation(Invariant.ONCE, "effect-repeats", text)
         self._calls[result := next(self._receipts)] = effect
         return result
 
@@ -140,4 +140,4 @@ class Attempts:
         recorded, _ = self.results.setdefault(effect, (result, len(self.all)))
         if self._calls.get(result) != effect or result != recorded:
             text = f"attempt {attempt.receipt} got {result!r} from the effect {effect}, which is not that effect's only result"
-            raise Violation(Invariant.ONCE, "effect-result", text, [self._language])
+            raise Violation(Invariant.ONCE, "effect-result", text)

@@ -54,11 +54,10 @@ def play(plan: Plan, stage: Stage) -> None:
 class _Player:
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self.plan, self.stage, self.builds = plan, stage, program.builds(plan)
-        self.facts = [plan["language"], "schema" if plan.get("schema") else "no-schema"]
-        self.attempts = Attempts(stage, plan["language"])
+        self.attempts = Attempts(stage)
         self.reference = self.new_reference()
         self.cluster = Cluster(stage)
-        self.sender, self.sender_era = Hawser(stage.node.url, timeout=120), 0
+        self.sender = Hawser(stage.node.url, timeout=120)
         self.readers = collections.defaultdict[str, Reader](Reader)
         self.has_streams = any(op["kind"] == "stream" for step in plan["steps"] for op in step["ops"])
         self.newest = self.current = 0  # the last build that was deployed, and the build that new workers run
@@ -76,7 +75,7 @@ class _Player:
                 self.create(agent)
 
     def new_reference(self) -> Reference:
-        return Reference(program.agents(self.plan), self.builds, self.attempts, self.facts)
+        return Reference(program.agents(self.plan), self.builds, self.attempts)
 
     def create(self, agent: Op) -> None:
         wake = None
@@ -106,7 +105,7 @@ class _Player:
         stored = self.cluster.versions(self.heads(), {})
         for name, agent in known.items():
             if [version for version in stored if version.agent == name] != agent.versions:
-                raise Violation(Invariant.STATE, "history", f"the versions of {name} have changed since their saves", self.facts)
+                raise Violation(Invariant.STATE, "history", f"the versions of {name} have changed since their saves")
         self.stage.count("stream resets", sum(reader.resets for reader in self.readers.values()))
 
     # Events.
@@ -120,9 +119,7 @@ class _Player:
                 try:
                     self.sender.agent(f"{PREFIX}/{name}").send({"id": mail, "step": step}, create=True)
                 except HawserError as error:
-                    is_older = self.sender_era < self.attempts.era
-                    facts = ["sender-outlives-restore"] * is_older + ["sequence-gap"] * ("would leave a gap" in str(error))
-                    raise Violation(Invariant.MESSAGES, "send-fails", f"the test cannot send {mail}: {error}", facts) from error
+                    raise Violation(Invariant.MESSAGES, "send-fails", f"the test cannot send {mail}: {error}") from error
                 self.reference.apply(Mail(mail, "the test", name, earliest, self.cluster.now()))
 
     def on_advance(self, event: Op) -> None:
@@ -209,7 +206,7 @@ class _Player:
             list(self.sender.agents(PREFIX))  # reconnect; a send on the broken connection would retry until its timeout
         else:
             self.sender.close()
-            self.sender, self.sender_era = Hawser(self.stage.node.url, timeout=120), self.attempts.era
+            self.sender = Hawser(self.stage.node.url, timeout=120)
         self.stage.count("restores")
         for name, number in builds.items():
             if self.attempts.workers[name].process.was_signalled:
@@ -223,7 +220,7 @@ class _Player:
             numbers = sorted(version.number for version in restored if version.agent == name)
             if numbers != list(range(1, max(len(numbers), head) + 1)):
                 text = f"{name} had {head} versions before the backup, but only the versions {numbers} are restored unchanged"
-                raise Violation(Invariant.RESTORES, "versions", text, self.facts)
+                raise Violation(Invariant.RESTORES, "versions", text)
         self.reference = self.new_reference()
         with self.stage.lock:
             for change in backup.history:
@@ -232,7 +229,6 @@ class _Player:
         for agent in self.reference.agents.values():
             agent.text.clear()  # archives contain no streams
         self.readers.clear()
-        self.facts.append("restored")
 
     # Workers.
 
@@ -259,7 +255,7 @@ class _Player:
             self.attempts.workers[name] = worker
         if len({each.build.number for each in self.serving()}) > 1:
             self.stage.count("mixed builds")
-        violation = Violation(Invariant.PROGRESS, "worker-start", f"{name} does not start", self.facts)
+        violation = Violation(Invariant.PROGRESS, "worker-start", f"{name} does not start")
         self.stage.until(lambda: self.check_workers() or (None if worker.is_ready else violation))
 
     def replace(self, number: int, event: Op) -> None:
@@ -280,7 +276,7 @@ class _Player:
     def await_exit(self, workers: list[Worker]) -> None:
         def pending() -> Violation | None:
             names = [worker.name for worker in workers if worker.process.was_signalled and worker.process.is_alive]
-            return Violation(Invariant.PROGRESS, "worker-stop", f"{names} ignore SIGTERM", self.facts) if names else None
+            return Violation(Invariant.PROGRESS, "worker-stop", f"{names} ignore SIGTERM") if names else None
 
         self.stage.until(pending)
 
@@ -288,7 +284,7 @@ class _Player:
         for worker in self.attempts.workers.values():
             if not (worker.process.is_alive or worker.process.was_signalled):
                 text = f"{worker.name} exited with {worker.process.code}: {worker.process.output()[-600:]}"
-                raise Violation(Invariant.PROGRESS, "worker-exit", text, self.facts)
+                raise Violation(Invariant.PROGRESS, "worker-exit", text)
 
     # Comparisons.
 
@@ -304,7 +300,7 @@ class _Player:
         known, heads = self.heads(), self.cluster.heads()
         for name, number in known.items():
             if heads.get(name, 0) < number:
-                raise Violation(Invariant.STATE, "lost-version", f"version {number} of {name} has disappeared", self.facts)
+                raise Violation(Invariant.STATE, "lost-version", f"version {number} of {name} has disappeared")
         versions = self.cluster.versions(heads, known)
         with self.stage.lock:
             for version in versions:
@@ -327,7 +323,7 @@ class _Player:
             self.sync()
             with self.stage.lock:
                 progress = Progress(self.reference, self.attempts, program.slots(self.plan))
-                late, is_full = progress.late(self.cluster.now()), progress.askers_fill_slots()
+                late = progress.late(self.cluster.now())
                 may_retry = self.newest or any(each.at != "end" or each.is_overtaken for each in self.attempts.all.values())
                 waiting = sum(bool(each.asks) or self.attempts.is_held(each) for each in self.attempts.open())
                 begun = len(self.attempts.all)
@@ -341,8 +337,7 @@ class _Player:
                     self.advance(seconds)
                 skipped_at = time.monotonic()
             work = "; ".join(f"{agent.name} has {[mail.id for mail in agent.inbox] or 'reached its wake time'}" for agent in late)
-            facts = self.facts + ["askers-fill-slots"] * is_full
-            return Violation(Invariant.PROGRESS, "no-step", f"workers are running, but no step is saved: {work}", facts)
+            return Violation(Invariant.PROGRESS, "no-step", f"workers are running, but no step is saved: {work}")
 
         self.stage.until(pending)
         self.linger()
@@ -369,11 +364,11 @@ class _Player:
         for name, agent in self.reference.agents.items():
             inbox, expected = self.cluster.inbox(name), [mail.id for mail in agent.inbox]
             if sorted(inbox) != sorted(expected):
-                return Violation(Invariant.MESSAGES, "inbox", f"the inbox of {name} has {inbox}, not {expected}", self.facts)
+                return Violation(Invariant.MESSAGES, "inbox", f"the inbox of {name} has {inbox}, not {expected}")
             readers = {"a reader that resumes": self.readers[name], "a new reader": Reader()}
             for who, reader in readers.items() if self.has_streams and agent.versions else ():
                 self.cluster.read(name, reader)
                 if reader.shown() != agent.text:
                     text = f"{who} shows {reader.shown()} for {name}, but the saved steps have streamed {agent.text}"
-                    return Violation(Invariant.STREAMS, "text", text, self.facts)
+                    return Violation(Invariant.STREAMS, "text", text)
         return None

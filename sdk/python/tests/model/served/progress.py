@@ -23,11 +23,6 @@ class Progress:
         """Return the agents whose work no event of the plan prevents."""
         return [agent for agent in self._agents.values() if agent.has_work(now) and not self._is_blocked(agent, self._is_stuck)]
 
-    def askers_fill_slots(self) -> bool:
-        """Report whether a question's recipient does not run, and askers occupy slots in all its workers, which are full."""
-        idle = {attempt.asks for attempt in self._open if attempt.asks} - {attempt.agent for attempt in self._open}
-        return any((able := self._able(self._agents[name])) and self._are_full(able, lambda _: True) for name in idle)
-
     def _able(self, agent: Agent) -> list[Worker]:
         return [worker for worker in self._serving if agent.is_readable_by(worker.build)]
 

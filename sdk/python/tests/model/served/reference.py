@@ -79,10 +79,10 @@ def flatten(record: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any
 class Reference:
     """The agents after a sequence of messages and versions. The caller holds the stage's lock."""
 
-    def __init__(self, names: list[str], builds: list[Build], attempts: Attempts, facts: list[str]) -> None:
+    def __init__(self, names: list[str], builds: list[Build], attempts: Attempts) -> None:
         self.agents = {name: Agent(name) for name in names}
         self.history: list[Mail | Saved] = []
-        self._builds, self._attempts, self._facts = builds, attempts, facts
+        self._builds, self._attempts = builds, attempts
 
     def apply(self, change: Mail | Saved) -> None:
         """Add a message from the test, or check and add a version."""
@@ -97,16 +97,15 @@ class Reference:
         agent.log, agent.values = change.state.get("log") or [], dict(flatten(change.state))
         agent.schema, agent.wake, agent.is_finished = change.schema, change.wake, change.is_finished
 
-    def _violation(self, invariant: Invariant, check: str, saved: Saved, text: str, *facts: str) -> Violation:
+    def _violation(self, invariant: Invariant, check: str, saved: Saved, text: str) -> Violation:
         where = f"version {saved.number} of {saved.agent}, which {saved.writer} saved,"
-        return Violation(invariant, check, f"{where} {text}", [*self._facts, *facts])
+        return Violation(invariant, check, f"{where} {text}")
 
     def _check(self, agent: Agent, saved: Saved) -> None:
         build, log = self._attempts.workers[saved.writer].build, saved.state.get("log") or []
         if saved.is_rollback or log[: len(agent.log)] != agent.log:
-            facts = ["rollback"] * saved.is_rollback + ["undecodable"] * (not agent.is_readable_by(build))
             text = f"goes back from the attempts {agent.log} with {agent.values} to the attempts {log}"
-            raise self._violation(Invariant.STATE, "rolled-back", saved, text, *facts)
+            raise self._violation(Invariant.STATE, "rolled-back", saved, text)
         if saved.schema != build.schema or (agent.schema and not agent.is_readable_by(build)):
             raise self._violation(Invariant.STATE, "schema", saved, f"has the schema {saved.schema!r} after {agent.schema!r}")
         if agent.is_finished or len(log) > len(agent.log) + 1:
@@ -139,7 +138,7 @@ class Reference:
                 text = (
                     f"handles the wake time before {mail.id}, which arrived {(agent.wake - mail.latest) / 60:.0f} minutes earlier"
                 )
-                raise self._violation(Invariant.MESSAGES, "timer-overtakes", saved, text, "message-waits")
+                raise self._violation(Invariant.MESSAGES, "timer-overtakes", saved, text)
 
     def _take_message(self, agent: Agent, attempt: Attempt, saved: Saved) -> None:
         earlier = agent.handled.setdefault(attempt.cause, [])
@@ -147,8 +146,7 @@ class Reference:
         earlier.append(attempt.receipt)
         if askers:
             if len(earlier) > 1 and not self._may_ask_again(askers):
-                facts = ["asked-across-restore"] * (len({asker.era for asker in askers}) > 1)
-                raise self._violation(Invariant.ONCE, "question-repeats", saved, f"answers {attempt.cause} again", *facts)
+                raise self._violation(Invariant.ONCE, "question-repeats", saved, f"answers {attempt.cause} again")
             return
         mail = next((mail for mail in agent.inbox if mail.id == attempt.cause), None)
         if mail is None:
@@ -200,10 +198,8 @@ class Reference:
         removed = {each.path for older in self._builds[: build.number] for each in older.fields} - known
         expected = {path: value for path, value in agent.values.items() if path in values or path not in removed}
         if values != expected:
-            wrong = {path for path in {*values, *expected} if values.get(path) != expected.get(path)}
-            facts = ["unknown-to-the-build"] * wrong.isdisjoint(known) + ["erased"] * wrong.isdisjoint(values)
             text = f"has the fields {values}, but should have {expected}"
-            raise self._violation(Invariant.STATE, "fields", saved, text, *facts)
+            raise self._violation(Invariant.STATE, "fields", saved, text)
 
 
 def _wake(op: Op, attempt: Attempt, saved: Saved) -> tuple[float, float] | None:
