@@ -42,7 +42,7 @@ from .version import AgentInfo, Change, Diff, Version
 from .votes import TxnRequest
 from .watch import Event, Watch
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 __all__ = [
     "Aborted",
