@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import ctypes
 import gc
 import json
@@ -246,7 +247,9 @@ def test_close_in_a_forked_child_leaves_the_watch_of_the_parent(hawser, agent):
 def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
     monkeypatch.setattr("hawserdb._transport.http.MIN_BACKOFF", 1000)
     interrupt = Interrupt(time.monotonic)
-    with socket.socket() as server, socket.socket() as first:
+    with contextlib.ExitStack() as sockets:
+        server, first = (sockets.enter_context(socket.socket()) for _ in range(2))
+        server.settimeout(120)
         server.bind(("127.0.0.1", 0))
         if phase != "backoff":
             server.listen(0)
@@ -254,8 +257,13 @@ def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
             first.connect(server.getsockname())  # fills the backlog
         with Hawser(f"{'https' if phase == 'handshake' else 'http'}://127.0.0.1:{server.getsockname()[1]}", timeout=3600) as client:
             call = in_thread(lambda: client.call("GET", "agents", interrupt=interrupt))
-            until(lambda: interrupt._changed._waits if phase == "backoff" else interrupt._socket)
-            time.sleep(0.2)  # the test also passes if the call has not reached its phase
+            if phase == "connect":
+                until(lambda: interrupt._socket and interrupt._socket.getsockname()[1])  # connect assigns the local port
+            elif phase == "handshake":
+                accepted = sockets.enter_context(server.accept()[0])
+                assert accepted.recv(1)  # the client has sent its first message, and waits for ours
+            else:
+                until(lambda: interrupt._changed._waits)
             interrupt.abort()
             assert isinstance(call.exception(60), Unavailable)
 
