@@ -18,6 +18,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
+from seed import chosen_seed
 from wait import until
 
 from hawserdb import (
@@ -106,13 +107,14 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
         return log.read_text().splitlines()
 
     try:
-        leader_dies = random.randrange(faults)
+        rng = random.Random(chosen_seed())
+        leader_dies = rng.randrange(faults)
         for fault in range(faults):
             before = len(lines())
             if fault == leader_dies:
                 hawser.kill_leader()
             until(lambda before=before: len(lines()) > before)
-            time.sleep(random.uniform(0, 0.05))  # picks a random point of a step; waits for nothing
+            time.sleep(rng.uniform(0, 0.05))  # picks a random point of a step; waits for nothing
             working = int(lines()[-1].split()[2])
             [i] = [i for i, process in enumerate(crew) if process.pid == working]
             if fault % 2:

@@ -10,15 +10,15 @@ import argparse
 import collections
 import functools
 import itertools
-import os
 import pathlib
-import random
 import sys
 import tempfile
 import time
 from collections.abc import Iterable, Iterator
 
-from model import cases, known, mutants, plans
+from seed import committed_seed
+
+from model import cases, mutants, plans
 from model.plans import Plan
 from model.player import HARNESS_ERROR, Result, play_all
 from model.shrink import shrink
@@ -28,14 +28,15 @@ from model.stage import CPUS
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m model", description="Play generated plans against real workers and nodes.")
     parser.add_argument("what", nargs="*", help=f"subjects ({', '.join(plans.SUBJECTS)}), SUBJECT:SEED, or files of cases")
-    parser.add_argument("--seed", type=int, default=os.environ.get("TEST_SEED") or random.randrange(1 << 28), help="the first seed")
+    parser.add_argument("--seed", type=int, default=committed_seed(), help="the first seed")
+    parser.add_argument("--cases", action="store_true", help="play the saved cases of the subjects, instead of generated plans")
     parser.add_argument(
         "--plans", type=int, default=1, help="the number of plans of one subject; with several, multiplied by their shares"
     )
     parser.add_argument("--minutes", type=float, default=0, help="start new plans for this long, instead of --plans")
     parser.add_argument("--jobs", type=int, default=min(3 * CPUS, 12), help="the number of plans at a time")
     parser.add_argument("--shrink", type=float, default=0, metavar="SECONDS", help="shrink each kind of failure for this long")
-    parser.add_argument("--out", type=pathlib.Path, help="write a case for each kind of failure, also known ones, to this folder")
+    parser.add_argument("--out", type=pathlib.Path, help="write a case for each kind of failure to this folder")
     parser.add_argument("--mutants", action="store_true", help="check that the mutants of the subjects, or these files, are caught")
     parser.add_argument("--verbose", action="store_true", help="print a line for each plan")
     return parser.parse_args()
@@ -68,30 +69,28 @@ def select(options: argparse.Namespace) -> Iterable[tuple[str, Plan]]:
             jobs.append((word, cases.read(pathlib.Path(word))))
         else:
             raise ValueError(f"{word!r} is neither a subject ({', '.join(plans.SUBJECTS)}), nor SUBJECT:SEED, nor a file")
-    if not options.what:  # the case of a repaired failure is a regression test
-        listed = {(failure.subject, failure.name) for failure in known.load()}
-        paths = [path for name in subjects for path in cases.saved(name) if (name, path.stem) not in listed]
-        jobs += [(str(path), cases.read(path)) for path in paths]
+    if options.cases:
+        jobs += [(str(path), cases.read(path)) for name in subjects for path in cases.saved(name)]
+        subjects = []
     for name in {*subjects, *(plan["subject"] for _, plan in jobs)}:
         plans.prepare(name)
     return itertools.chain(jobs, generated(subjects, options))
 
 
 def report(label: str, failure: Result, options: argparse.Namespace) -> None:
-    """Shrink a failure, write its case, and print the case unless the failure is known."""
+    """Shrink a failure, and write and print its case."""
     subject = failure.plan["subject"]
     if options.shrink and failure.check != HARNESS_ERROR:
         print(f"shrinking {label} for at most {options.shrink:g} s")
-        play = functools.partial(play_all, parallel=options.jobs, expected=failure.check)
+        play = functools.partial(play_all, parallel=options.jobs, should_fail=True)
         smallest = shrink(failure, getattr(plans.subject(subject), "OPTIONAL", ()), play, options.shrink)
         [(_, again)] = play_all([(label, smallest.plan)], 1)  # with the full timeouts, in case it was only slow
-        failure = again if (again.check, again.known) == (failure.check, failure.known) else failure
-    name = failure.known or f"{subject}_{failure.check}_{label.rpartition(':')[2]}".replace("/", "_")
+        failure = again if again.check == failure.check else failure
+    name = f"{subject}_{failure.check}_{label.rpartition(':')[2]}".replace("/", "_")
     path = (options.out or pathlib.Path(failure.logs or tempfile.mkdtemp(prefix="hawser-model-"))) / f"{name[:100]}.txt"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text := cases.render(failure), encoding="utf-8")
-    if not failure.known:
-        print(f"\n==== {label}, with its logs in {failure.logs}\n{text}")
+    print(f"\n==== {label}, with its logs in {failure.logs}\n{text}")
     print(f"{label}: {failure.check}: wrote {path}")
 
 
@@ -99,32 +98,28 @@ def explore(jobs: Iterable[tuple[str, Plan]], options: argparse.Namespace) -> in
     """Play plans, print a summary, and return the exit code."""
     began, played, reached = time.monotonic(), collections.Counter[str](), collections.Counter[str]()
     firsts: dict[tuple[str, str], tuple[str, float, Result]] = {}
-    hits, failed = collections.Counter[tuple[str, str]](), 0
+    hits = collections.Counter[tuple[str, str]]()
     for label, result in play_all(jobs, options.jobs):
         subject, seconds = result.plan["subject"], time.monotonic() - began
         if result.is_invalid:
             result.check, result.message = HARNESS_ERROR, "the plan cannot be played"
-        is_new = bool(result.check and not result.known)
         played[subject] += 1
-        failed += is_new
         reached.update({f"{subject}: {name}": count for name, count in result.counts.items()})
         if result.check:
-            kind = subject, result.known or result.check
+            kind = subject, result.check
             hits[kind] += 1
             firsts.setdefault(kind, (label, seconds, result))
-        if is_new:
-            print(f"{seconds:5.0f} s {label} FAILED {result.check} {sorted(result.facts)} {result.logs}: {result.message}")
+            print(f"{seconds:5.0f} s {label} FAILED {result.check} {result.logs}: {result.message}")
         elif options.verbose:
-            print(f"{seconds:5.0f} s {label} {f'known: {result.known}' if result.known else 'passed'}")
+            print(f"{seconds:5.0f} s {label} passed")
     seconds = time.monotonic() - began
     print("reached:", ", ".join(f"{name} {count}" for name, count in sorted(reached.items())))
     for label, _, result in firsts.values():
-        if options.out or not result.known:
-            report(label, result, options)
-    for kind, (label, first, result) in sorted(firsts.items()):
-        print(f"{'known ' if result.known else 'FAILED'} {kind[1]:50} {hits[kind]:3} plans, first {label} after {first:.0f} s")
-    print(f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total() - failed} known and {failed} new failures")
-    return 1 if failed or not played else 0
+        report(label, result, options)
+    for kind, (label, first, _) in sorted(firsts.items()):
+        print(f"FAILED {kind[0]} {kind[1]:40} {hits[kind]:3} plans, first {label} after {first:.0f} s")
+    print(f"{played.total()} plans {dict(played)} in {seconds:.0f} s: {hits.total()} failed")
+    return 1 if hits or not played else 0
 
 
 def main() -> int:
@@ -135,7 +130,6 @@ def main() -> int:
             raise ValueError("--jobs and --plans must be positive, and --minutes and --shrink must not be negative")
         if options.mutants:
             return mutants.hunt(mutants.select(options.what or plans.SUBJECTS), options.jobs)
-        known.load()
         jobs = select(options)
     except (ValueError, OSError) as error:
         print(f"model: {error}", file=sys.stderr)

@@ -23,7 +23,7 @@ WIDTH = 120
 
 def render(result: Result) -> str:
     """Return the text of a case."""
-    lines = [f"{result.check}: {result.message}", f"facts: {' '.join(sorted(result.facts))}", ""]
+    lines = [f"{result.check}: {result.message}", ""]
     lines += [f"  {line}" for line in result.trace]
     shown: set[str] = set()
     for name, text in plans.subject(result.plan["subject"]).sources(result.plan).items():

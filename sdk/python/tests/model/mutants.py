@@ -111,24 +111,22 @@ def _start(mutant: Mutant) -> subprocess.CompletedProcess[str]:
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(text, encoding="utf-8")
         (folder / "overlay.json").write_text(json.dumps({"Replace": {str(ROOT / n): str(folder / n) for n in mutant.files}}))
-        (folder / "known.txt").write_text(f"mutant | {mutant.subject} | {mutant.check} | | The expected failure.\n")
         env = os.environ | {
             "PYTHONPATH": os.pathsep.join([str(folder / PYTHON), str(HERE.parent)]),
             "GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -overlay={folder / 'overlay.json'}",
-            "TEST_KNOWN_FAILURES": str(folder / "known.txt"),
             OVERLAY: temporary,
         }
-        command = [sys.executable, "-m", "model.mutants", str(mutant.case)]
+        command = [sys.executable, "-m", "model.mutants", str(mutant.case), mutant.check]
         return subprocess.run(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 
 
-def _catch(case: pathlib.Path) -> int:
-    """Play a case in the process that ``_start`` has prepared. Return 0 if it fails with its own check."""
+def _catch(case: pathlib.Path, check: str) -> int:
+    """Play a case in the process that ``_start`` has prepared. Return 0 if it fails with ``check``."""
     plan = cases.read(case)
     plans.prepare(plan["subject"])
     for _ in range(ATTEMPTS):
-        [(_, result)] = play_all([(case, plan)], 1)
-        if result.known:
+        [(_, result)] = play_all([(case, plan)], 1, should_fail=True)
+        if result.check == check:
             print(result.check)
             return 0
         print(
@@ -138,4 +136,4 @@ def _catch(case: pathlib.Path) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(_catch(pathlib.Path(sys.argv[1])))
+    sys.exit(_catch(pathlib.Path(sys.argv[1]), sys.argv[2]))

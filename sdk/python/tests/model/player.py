@@ -21,7 +21,7 @@ from dataclasses import dataclass, field
 from multiprocessing.connection import Connection
 from typing import Any, TypeVar
 
-from model import known, plans
+from model import plans
 from model.invariants import Violation
 from model.plans import Plan
 from model.stage import Stage
@@ -34,29 +34,29 @@ HARNESS_ERROR = "harness/error"
 
 @dataclass
 class Result:
-    """The outcome of a plan. ``check`` is empty if the plan has passed, and ``known`` names the failure that excuses it."""
+    """The outcome of a plan. ``check`` is empty if the plan has passed."""
 
     plan: Plan
     check: str = ""
     message: str = ""
-    facts: frozenset[str] = frozenset()
-    known: str = ""
     is_invalid: bool = False
     trace: list[str] = field(default_factory=list)
     counts: collections.Counter[str] = field(default_factory=collections.Counter)
-    logs: str = ""  # the folder, which is kept only after a failure that is not known
+    logs: str = ""  # the folder, which is kept only after an unexpected failure
 
 
-def play_all(jobs: Iterable[tuple[T, Plan]], parallel: int, expected: str = "") -> Generator[tuple[T, Result], None, None]:
-    """Play labelled plans, and yield their results as they end. ``expected`` is the check that the shrinker looks for."""
-    context, jobs, failures = multiprocessing.get_context("fork"), iter(jobs), known.load()
+def play_all(
+    jobs: Iterable[tuple[T, Plan]], parallel: int, *, should_fail: bool = False
+) -> Generator[tuple[T, Result], None, None]:
+    """Play labelled plans, and yield their results as they end. ``should_fail`` shortens the timeouts, and discards the logs."""
+    context, jobs = multiprocessing.get_context("fork"), iter(jobs)
     running: dict[Any, tuple[T, Plan, multiprocessing.process.BaseProcess]] = {}
     try:
         while True:
             for label, plan in itertools.islice(jobs, parallel - len(running)):
                 reader, writer = context.Pipe(duplex=False)
                 sys.stdout.flush()
-                process = context.Process(target=_child, args=(plan, failures, expected, writer))
+                process = context.Process(target=_child, args=(plan, should_fail, writer))
                 process.start()
                 writer.close()
                 running[reader] = label, plan, process
@@ -93,15 +93,12 @@ class _Overdue(BaseException):
     """The plan has taken too long. The product's retries would catch an ordinary exception."""
 
 
-def _child(plan: Plan, failures: list[known.Failure], expected: str, pipe: Connection) -> None:
+def _child(plan: Plan, should_fail: bool, pipe: Connection) -> None:
     def interrupt(number: int, _: object) -> None:
         raise _Stopped if number == signal.SIGTERM else _Overdue(f"the plan has not ended within {MAX_SECONDS} s")
 
-    def is_expected(violation: Violation) -> bool:
-        return bool(expected or known.match(failures, plan["subject"], violation))
-
     folder, result = pathlib.Path(tempfile.mkdtemp(prefix="hawser-model-")), Result(plan)
-    stage = Stage(folder, is_expected)
+    stage = Stage(folder, should_fail=should_fail)
     try:
         signal.signal(signal.SIGINT, lambda *_: None)  # the parent ends its children; an ignored signal would be inherited
         signal.signal(signal.SIGTERM, interrupt)
@@ -112,14 +109,14 @@ def _child(plan: Plan, failures: list[known.Failure], expected: str, pipe: Conne
         finally:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)
     except Violation as violation:
-        result = Result(plan, violation.check, str(violation), violation.facts, known.match(failures, plan["subject"], violation))
+        result = Result(plan, violation.check, str(violation))
     except (plans.Invalid, _Stopped):
         result.is_invalid = True
     except (Exception, _Overdue):
         result = Result(plan, HARNESS_ERROR, traceback.format_exc())
     result.trace, result.counts = stage.trace.copy(), stage.counts.copy()
     stage.close()
-    if result.check and not result.known and not expected:
+    if result.check and not should_fail:
         result.logs = str(folder)
     else:
         shutil.rmtree(folder, ignore_errors=True)

@@ -28,7 +28,7 @@ def shrink(failure: Result, optional: Collection[str], play: Player, seconds: fl
         jobs = ((cut, without(failure.plan, cut)) for cut in cuts if _name(failure.plan, cut) not in tried)
         with contextlib.closing(play(job for job in jobs if time.monotonic() < deadline)) as results:
             for cut, result in results:
-                if (result.check, result.known) == (failure.check, failure.known):
+                if result.check == failure.check:
                     failure, is_last_pass = result, False
                     break
                 tried.add(_name(failure.plan, cut))

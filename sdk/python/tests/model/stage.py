@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from model.node import Node
 
 TIMEOUT = 8  # seconds on an idle machine, after which a wait has failed
-NEW_FAILURE_FACTOR = 6  # a wait lasts this many times longer before it counts as a failure that is not on the list
+UNEXPECTED_FACTOR = 6  # a wait lasts this many times longer in a plan that should pass
 MAX_SLOWDOWN = 8  # a wait lasts at most this many times longer on a busy machine
 POLL = 0.03  # seconds
 
@@ -35,10 +35,11 @@ _IMPORT_PATH = os.pathsep.join(str(pathlib.Path(file).resolve().parents[1]) for 
 
 
 class Stage:
-    """The resources of one plan. ``is_expected`` reports whether a violation needs no longer wait to be believed."""
+    """The resources of one plan. ``should_fail`` shortens its timeouts, for the shrinker and for mutants."""
 
-    def __init__(self, folder: pathlib.Path, is_expected: Callable[[Violation], bool]) -> None:
-        self.folder, self._is_expected = folder, is_expected
+    def __init__(self, folder: pathlib.Path, *, should_fail: bool = False) -> None:
+        self.folder = folder
+        self._timeout = TIMEOUT if should_fail else UNEXPECTED_FACTOR * TIMEOUT
         self.trace: list[str] = []
         self.counts = collections.Counter[str]()
         self.processes: list[Process] = []
@@ -95,7 +96,7 @@ class Stage:
             self.check()
             if violation is None:
                 return
-            if waited > TIMEOUT + extra and (self._is_expected(violation) or waited > NEW_FAILURE_FACTOR * TIMEOUT + extra):
+            if waited > self._timeout + extra:
                 raise violation
             polls += 1
             with self.lock:

@@ -4,14 +4,12 @@
 """Tests of the model test's own parts. ``python -m model`` plays the plans."""
 
 import json
-import pathlib
 import subprocess
 import sys
 
 import pytest
 
-from model import cases, known, mutants, plans
-from model.invariants import Invariant, Violation
+from model import cases, mutants, plans
 from model.player import Result
 from model.shrink import shrink
 
@@ -49,34 +47,6 @@ def test_the_shrinker_keeps_only_what_the_same_check_needs():
     plan = {"extra": 1, "events": [{"n": n, "loud": True} for n in range(40)]}
     smallest = shrink(Result(plan, "once/repeated"), {"extra", "loud"}, play, 600)
     assert smallest.plan == {"events": [{"n": 7, "loud": True}, {"n": 23}]}
-
-
-@pytest.mark.parametrize(
-    ("subject", "check", "facts", "name"),
-    [
-        ("runs", "repeated", ["retry", "child", "other"], "narrow"),
-        ("runs", "repeated", ["retry"], "wide"),
-        ("runs", "repeated", ["child"], ""),
-        ("runs", "dropped", ["retry", "child"], ""),
-        ("limits", "repeated", ["retry", "child"], ""),
-    ],
-)
-def test_a_line_excuses_only_its_subject_check_and_facts(subject, check, facts, name, tmp_path, monkeypatch):
-    lines = (
-        "# a comment\n\nwide | runs | once/repeated | retry | Text | with a bar.\r\nnarrow|runs|once/repeated|child  retry|Text.\n"
-    )
-    (tmp_path / "list").write_text(lines, encoding="utf-8-sig")
-    monkeypatch.setenv("TEST_KNOWN_FAILURES", str(tmp_path / "list"))
-    assert known.match(known.load(), subject, Violation(Invariant.ONCE, check, "", facts)) == name
-
-
-def test_every_known_failure_has_a_case_of_its_check(monkeypatch):
-    monkeypatch.delenv("TEST_KNOWN_FAILURES", raising=False)
-    failures = [failure for failure in known.load() if failure.subject not in ("sim", "fsm")]
-    for failure in failures:
-        case = pathlib.Path(__file__).parent / failure.subject / "cases" / f"{failure.name}.txt"
-        checks = {each.check for each in failures if (each.subject, each.name) == (failure.subject, failure.name)}
-        assert case.read_text().partition(":")[0] in checks, case
 
 
 @pytest.mark.parametrize("name", plans.SUBJECTS)
