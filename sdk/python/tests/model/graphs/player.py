@@ -8,7 +8,6 @@ Only one running server takes over threads at a time. So a lease that expires on
 
 from __future__ import annotations
 
-import collections
 import contextlib
 import os
 import signal
@@ -21,8 +20,8 @@ from langgraph.checkpoint.memory import InMemorySaver
 from hawserdb import AgentInfo, NotFound
 from hawserdb.langgraph import HawserSaver
 from model.graphs import readers
-from model.graphs.application import Application, View, config_of, human_text
-from model.graphs.grammar import Part, walk
+from model.graphs.application import Application, config_of, human_text
+from model.graphs.grammar import Part
 from model.graphs.runs import Key, Run, compare, key_of
 from model.graphs.server import Server, outcome_of
 from model.invariants import Invariant, Violation
@@ -37,14 +36,6 @@ PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
 MESSAGE_ERRORS = ("", "Outage", "GraphRecursionError")  # any other error of a new run is a mistake of the generator
 ARGUMENTS = ("context", "configurable", "metadata", "recursion_limit", "durability", "before", "after")
 ENDS_SERVER = ("kill", "pause", "drain")
-# Facts for the checks of a stream, each with the facts of an event that imply it.
-STREAM_FACTS = {
-    "rewrites": {"edit"},  # the thread changes or omits a model's text
-    "supersedes": {"overlap"},  # a request replaces a run that has not finished
-    "reuses-steps": {"regenerate", "overlap"},  # two runs have steps with the same number
-    "reruns": {"retry", "answer", "failed", "takeover"},  # a node may have started twice
-    "cut-short": {"interrupted", "takeover", "overlap"},
-}
 
 
 class Player:
@@ -61,11 +52,10 @@ class Player:
         self._rebuilds_context = "takeover" in plan and "store_context" not in plan
         self._retired: set[str] = set()  # the threads that the reference cannot follow
         self._cut_short: set[str] = set()  # the threads with a run that has crashed or yielded
-        self._unchecked = collections.defaultdict[str, set[str]](set)  # the facts of each thread since its stream was checked
         # The current event:
         self._request: Part = {"number": 0}
         self._expected, self._actual = Run(), Run()
-        self._facts: set[str] = set()
+        self._has_overlap = False  # a second request has written to the thread during the run
         self._target: Key | None = None  # the call at which the next fault happens
         self._held: Part | None = None
         self._faults: list[Part] = []  # that have not happened yet
@@ -125,17 +115,17 @@ class Player:
     def _observe(self, server: Server, call: Part) -> None:
         self._stage.note(f"    {server.name} calls {call['name']}{' in a takeover' if call['is_takeover'] else ''}")
         if call["is_takeover"]:
-            self._facts.add("takeover")
+            self._actual.is_taken_over = True
             if server is self._server and call["checkpoint"] < self._floor:
                 message = f"the takeover calls {call['name']} again, although a later checkpoint was saved"
-                raise Violation(Invariant.TRANSPARENCY, "repeat", message, self._facts)
+                raise Violation(Invariant.TRANSPARENCY, "repeat", message)
 
     def _until(self, what: str, is_reached: Callable[[], object]) -> None:
         def pending() -> Violation | None:
             if is_reached():
                 return None
             message = f"event {self._request['number']}: {what}\n{self._server.output()[-2000:]}"
-            return Violation(Invariant.PROGRESS, "stuck", message, self._facts)
+            return Violation(Invariant.PROGRESS, "stuck", message)
 
         self._stage.until(pending)
 
@@ -176,8 +166,6 @@ class Player:
         self._last.clear()
         self._stage.note(f"event {number}: deploy v{self._version}")
         self._stop(self._server)
-        for facts in self._unchecked.values():  # a deploy may rename the node at which a thread waits
-            facts.add("supersedes")
         self._load()
         self._start()
         self._stage.count("deploy")
@@ -239,53 +227,48 @@ class Player:
         before = self._reference.view(request)
         with stage.lock:
             self._request, self._expected, self._actual, self._floor = request, Run(), Run(), ""
-            self._facts = self._facts_of(request, before)
+            self._has_overlap = False
         expected, actual = self._expected, self._actual
         expected.outcome = outcome_of(self._reference, request)
         if request["kind"] == "message" and expected.outcome["error"] not in MESSAGE_ERRORS:
             raise RuntimeError(f"the generated program is wrong:\n{expected.outcome['trace']}")
-        if expected.outcome["error"]:
-            self._facts.add("failed")
         stage.count(f"run ends with {expected.outcome['error'] or 'success'}")
         expected.view = self._reference.view(request)
-        if "parallel" in self._facts and (expected.view.questions or "answer-by-id" in self._facts):
-            self._facts.add("parallel-question")
         start = self._saver.get_tuple(config_of(request))
         self._inject_faults()
         self._until("the run does not end", self._is_idle)
-        if "interrupted" in self._facts:
+        if actual.is_interrupted:
             actual.is_orphaned = self._head() == self._head_at_crash
-            self._facts |= set() if actual.is_orphaned else {"takeover"}
+            actual.is_taken_over |= not actual.is_orphaned
         self._wake()
         self._until("the run does not end", self._is_idle)
-        stage.count("takeover", "takeover" in self._facts)
+        stage.count("takeover", actual.is_taken_over)
         actual.view = self._observer.view(request)
         labels = agent.version.labels if (agent := self._agent()) and agent.version else {}
         actual.has_failed_outside_nodes = labels.get("status") == "failed" and set(actual.view.failed) <= set(before.failed)
         outcome = self._requested.outcomes.get(request["number"])
-        is_cut_short = outcome and "interrupted" in self._facts and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
+        is_cut_short = outcome and actual.is_interrupted and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
         actual.outcome = None if is_cut_short else outcome
         if self._is_declined(labels) or self._is_locked_out():
             self._retired.add(thread)
             return
-        if "overlap" in self._facts:
+        if self._has_overlap:
             self._retired.add(thread)
             if lost := [text for text in self._accepted if text not in actual.view.messages]:
-                raise Violation(Invariant.MESSAGES, "erased", f"{lost} was accepted, but the thread is {actual.view}", self._facts)
+                raise Violation(Invariant.MESSAGES, "erased", f"{lost} was accepted, but the thread is {actual.view}")
         else:
-            compare(request, expected, actual, self._facts)
+            compare(request, expected, actual)
             self._check_results(start.checkpoint["id"] if start else "")
-        self._unchecked[thread] |= self._facts | {fact for fact, causes in STREAM_FACTS.items() if causes & self._facts}
-        if "cut-short" in self._unchecked[thread]:
+        if actual.may_repeat or self._has_overlap:
             self._cut_short.add(thread)
         # After a crash, a run that fails still withholds the answers that the crashed run has not sent.
         if "stream" in self._plan and thread in self._agents and not (actual.view.failed and thread in self._cut_short):
-            readers.check(self._saver, request["thread"], self._agents[thread], actual.view, self._unchecked.pop(thread))
+            readers.check(self._saver, request["thread"], self._agents[thread], actual.view)
             stage.count("stream checked")
 
     def _check_results(self, start: str) -> None:
         """Check that the history has the writes of each step that has ended since the checkpoint ``start``."""
-        if self._request.get("durability") == "exit" or self._facts & {"interrupted", "takeover"}:  # a crash loses late writes
+        if self._request.get("durability") == "exit" or self._actual.may_repeat:  # a crash loses late writes
             return
         config: Any = {"configurable": {**config_of(self._request)["configurable"], "checkpoint_ns": ""}}
         listed = {each.checkpoint["id"]: each for each in self._saver.list(config) if each.checkpoint["id"] > start}
@@ -295,27 +278,10 @@ class Player:
                 read: Any = self._saver.get_tuple(parent.config)
                 if not parent.pending_writes or len(read.pending_writes) != len(parent.pending_writes):
                     message = f"the history lacks the writes of step {child.metadata['step']}"
-                    raise Violation(Invariant.STATE, "results", message, self._facts)
+                    raise Violation(Invariant.STATE, "results", message)
         with contextlib.suppress(NotFound):  # the check of the streams reports a wrong agent
             versions = self._saver.agent(self._request["thread"]).versions() if listed else ()
             self._stage.count("carried writes", len(listed.keys() & {version.labels.get("carries") for version in versions}))
-
-    def _facts_of(self, request: Part, view: View) -> set[str]:
-        """Return the facts that are known before a request starts."""
-        parts = list(walk(self._plan["graph"]))
-        kinds = {part["kind"] for part in parts}
-        facts = {
-            request["kind"]: True,
-            "parallel": "parallel" in kinds,
-            "retry": "flaky" in kinds,
-            "subgraph": kinds & {"subgraph", "call", "agent"},
-            "rewrites": kinds & {"draft", "replace", "remove", "guardrail"} or any("cache" in part for part in parts),
-            "supersedes": request["kind"] != "continue" and (view.failed or view.questions),
-            "answer": request["kind"] == "continue" and view.questions,
-            "answer-by-id": request["kind"] == "continue" and len(view.questions) > ("by_id" not in request),
-            "console": "console" in request,
-        }
-        return {fact for fact, is_true in facts.items() if is_true}
 
     def _is_declined(self, labels: Mapping[str, str]) -> bool:
         """Report whether the thread is listed as no longer resumed. Raise a violation unless it has a reason for that."""
@@ -324,7 +290,7 @@ class Player:
         is_exhausted = crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS  # claims have expired on a busy machine
         lacks_context = "context" in self._request and not self._rebuilds_context and "store_context" not in self._plan
         if not is_exhausted and not (lacks_context and "context" in labels.get("hawser.declined", "")):
-            raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with the labels {labels}", self._facts)
+            raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with the labels {labels}")
         self._stage.count("takeovers exhausted" if is_exhausted else "takeover declined")
         return True
 
@@ -432,9 +398,7 @@ class Player:
         """Kill, pause or drain the server, and start its successor."""
         server = self._server
         with self._stage.lock:
-            self._facts |= {kind, "interrupted"}
-            if call["type"] == "breakpoint":
-                self._facts.add("reached")
+            self._actual.is_interrupted = True
             if self._request.get("durability") != "exit":
                 self._floor = call.get("checkpoint", self._floor)
             if kind == "pause":
@@ -468,7 +432,7 @@ class Player:
         stage, number = self._stage, self._request["number"] + OVERLAP_NUMBER
         second = {"kind": fault["kind"], "topic": "nuts", "change": "correct", "thread": self._request["thread"], "number": number}
         self._accepted = [text for text in self._observer.view(second).messages if text.startswith("human: about")]
-        self._facts |= {"overlap", "one-writer" if "writers" in self._plan else "any-writer"}
+        self._has_overlap = True
         server = self._start(takes_over=False) if "elsewhere" in fault else self._server
         self._send(server, second)
         with stage.lock:

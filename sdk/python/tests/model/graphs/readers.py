@@ -11,7 +11,6 @@ import os
 import pathlib
 import re
 import subprocess
-from collections.abc import Collection
 from typing import Any
 
 from hawserdb import Agent, Invalid, NotFound, StreamEvent
@@ -24,11 +23,9 @@ from model.served.toolchain import typescript_package
 MANUAL = pathlib.Path(__file__).parents[5] / "docs" / "streams.md"
 BROWSER = pathlib.Path(__file__).with_name("browser.mjs")
 PAGE_TIMEOUT = 300  # seconds
-# A word in the text of an answer that no streaming model call has to produce, and the fact for that origin.
-ORIGINS = {"<cached": "cached", "[REDACTED": "redacted", "<written": "written", "<edited": "written"}
 
 
-def check(saver: HawserSaver, thread: Any, stored_as: str, view: View, facts: Collection[str]) -> None:
+def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
     """Compare a stream with its thread's messages. The thread has no run, and ``stored_as`` is the name of its agent.
 
     A run stores all its events before it ends, so this function waits for nothing.
@@ -37,11 +34,10 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View, facts: Co
     agent = saver.agent(thread) if hasattr(saver, "agent") else saver.hawser.agent(f"langgraph/{thread}")  # 0.3.0 lacks the call
     count = _count(saver, agent.name)
     if not count and _count(saver, stored_as):
-        odd = ["unusual-id"] if agent.name != stored_as else []
-        raise Violation(Invariant.STREAMS, "name", f"the stream {agent.name!r} is empty; the text is in {stored_as!r}", odd)
+        raise Violation(Invariant.STREAMS, "name", f"the stream {agent.name!r} is empty; the text is in {stored_as!r}")
     events = _follow(agent, count)
     if any(SECRET in event.value for event in events if event.type == "chunk"):
-        raise Violation(Invariant.STREAMS, "leak", "the stream contains the text of a model with the tag nostream", facts)
+        raise Violation(Invariant.STREAMS, "leak", "the stream contains the text of a model with the tag nostream")
     steps: dict[str, str] = {}
     for event in events:
         if event.type == "chunk":
@@ -50,26 +46,25 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View, facts: Co
             steps.pop(event.step, None)
     last = {event.step: event.type for event in events}
     if view.failed or view.questions:  # the text of an unfinished step of the graph is still a preview
-        _compare("".join(text for step, text in steps.items() if last[step] == "commit"), answers, facts)
+        _compare("".join(text for step, text in steps.items() if last[step] == "commit"), answers)
         return
-    _compare("".join(steps.values()), answers, facts)
+    _compare("".join(steps.values()), answers)
     if count and (shown := _page(agent, count)) != "".join(answers):
-        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}", facts)
+        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}")
     if uncommitted := [step for step in steps if last[step] != "commit"]:
-        raise Violation(Invariant.STREAMS, "commit", f"the thread has saved the steps {uncommitted}, which have no commit", facts)
+        raise Violation(Invariant.STREAMS, "commit", f"the thread has saved the steps {uncommitted}, which have no commit")
 
 
-def _compare(shown: str, answers: list[str], facts: Collection[str]) -> None:
+def _compare(shown: str, answers: list[str]) -> None:
     """Check the text of a reader that keeps the steps apart."""
     message = f"a reader that keeps steps apart shows {shown!r} for the answers {answers}"
     pieces, saved = collections.Counter(_pieces(shown)), collections.Counter(answers)
-    if missing := saved - pieces:
-        origins = [next((fact for word, fact in ORIGINS.items() if word in text), "streamed") for text in missing]
-        raise Violation(Invariant.STREAMS, "missing", message, [*facts, "streamed" if "streamed" in origins else origins[0]])
+    if saved - pieces:
+        raise Violation(Invariant.STREAMS, "missing", message)
     if pieces - saved:
-        raise Violation(Invariant.STREAMS, "stale", message, facts)
+        raise Violation(Invariant.STREAMS, "stale", message)
     if shown != "".join(answers):
-        raise Violation(Invariant.STREAMS, "order", message, facts)
+        raise Violation(Invariant.STREAMS, "order", message)
 
 
 def _pieces(shown: str) -> list[str]:

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import collections
-from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from model.graphs.application import View
@@ -30,7 +29,14 @@ class Run:
     view: View | None = None
     has_failed_outside_nodes: bool = False  # the thread's status is "failed", and no node has a new error
     is_orphaned: bool = False  # the run's last server has ended, and no other server has continued the run
+    is_interrupted: bool = False  # the plan has killed, paused or drained the run's server
+    is_taken_over: bool = False
     _failed: set[tuple[int, Key]] = field(default_factory=set)
+
+    @property
+    def may_repeat(self) -> bool:
+        """Whether the run may have made a call more often than the reference."""
+        return self.is_interrupted or self.is_taken_over
 
     def respond(self, request: Part, call: Part) -> Part:
         """Return the world's response. An outage lasts for the whole request, and a flaky call fails once in each process."""
@@ -46,7 +52,7 @@ class Run:
         return {each["task"] for each in self.calls if each["checkpoint"] == step and each.get("is_model")}
 
 
-def compare(request: Part, expected: Run, actual: Run, facts: Collection[str]) -> None:
+def compare(request: Part, expected: Run, actual: Run) -> None:
     """Raise a violation unless the servers have done what the reference has done."""
     assert expected.view
     assert expected.outcome
@@ -56,25 +62,25 @@ def compare(request: Part, expected: Run, actual: Run, facts: Collection[str]) -
     states = f"the thread is\n  {actual.view}\ninstead of\n  {expected.view}"
 
     def violation(check: str, message: str) -> Violation:
-        return Violation(Invariant.TRANSPARENCY, check, f"event {request['number']}: {message}", facts)
+        return Violation(Invariant.TRANSPARENCY, check, f"event {request['number']}: {message}")
 
     if actual.outcome and actual.outcome["error"] != expected.outcome["error"]:
         message = f"the request ends with {actual.outcome['error'] or 'success'}, not {expected.outcome['error'] or 'success'}"
         raise violation("outcome", f"{message}\n{actual.outcome['trace']}")
     steps = actual.view.step or 0, expected.view.step or 0
     if actual.is_orphaned and actual.view != expected.view and steps[0] <= steps[1]:
-        raise Violation(Invariant.PROGRESS, "abandoned", f"event {request['number']}: no server continues the run; {states}", facts)
+        raise Violation(Invariant.PROGRESS, "abandoned", f"event {request['number']}: no server continues the run; {states}")
     if expected.view.is_at_breakpoint and (steps[0] > steps[1] or (steps[0] == steps[1] and extra)):
         raise violation("breakpoint", f"the run has passed the breakpoint before {expected.view.next}; {states}")
     if actual.has_failed_outside_nodes and (actual.view != expected.view or missing):
-        raise Violation(Invariant.PROGRESS, "failed", f"event {request['number']}: the run counts as failed; {states}", facts)
+        raise Violation(Invariant.PROGRESS, "failed", f"event {request['number']}: the run counts as failed; {states}")
     if actual.view.is_at_breakpoint and (steps[0] < steps[1] or (steps[0] == steps[1] and not expected.view.is_at_breakpoint)):
         raise violation("breakpoint", f"the run has stopped before {actual.view.next}, where it has no breakpoint; {states}")
     if actual.view != expected.view:
         raise violation("state", states)
     if extra or missing:
         raise violation("calls", f"the reference does not call {extra[0]}" if extra else f"no server calls {missing[0]}")
-    if "takeover" not in facts and "interrupted" not in facts and made != wanted:
+    if not actual.may_repeat and made != wanted:
         raise violation("calls", f"the numbers of these calls differ from the reference: {[*(made - wanted), *(wanted - made)]}")
     configs = {key_of(call): call["config"] for call in expected.calls}
     for call in actual.calls:

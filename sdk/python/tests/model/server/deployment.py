@@ -37,7 +37,7 @@ class Deployment:
 
     def __init__(self, stage: Stage, size: int, ttl: int) -> None:
         self._stage, self._ttl, self._turns = stage, ttl, itertools.count()
-        self._spares = [Server(f"server{number}-ttl{ttl}", stage.folder, _serve) for number in range(size)]
+        self._spares = [Server(f"server{number}", stage.folder, _serve) for number in range(size)]
         self.servers = {server.pid: server for server in self._spares}
         self.ports: dict[Server, int] = {}  # of the processes that receive requests
         self.paused: list[Server] = []

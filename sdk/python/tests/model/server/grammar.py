@@ -6,6 +6,7 @@
 A fault happens during the call that its ``at`` selects. Without ``at``, it happens directly after the previous fault.
 
 - ``kill``, ``pause`` and ``drain`` hit the process that executes the run, and ``wake`` continues the paused processes.
+- ``expire`` stalls that process until another one has taken the run over, as a busy machine does.
 - ``enqueue``, ``reject``, ``interrupt`` and ``rollback`` send another message with that strategy.
 - ``cancel`` stops the run and sends another message. ``undo`` cancels the run with a rollback.
 - ``repeat`` sends the run's answer or approval again.
@@ -45,18 +46,18 @@ def _protocol(rng: random.Random) -> Part:
 
 def _request(rng: random.Random, event: Part) -> Part:
     request = {key: event[key] for key in event if key not in ("thread", "console", "faults")} | _protocol(rng)
-    kinds = rng.choices(CRASHES, k=rng.choice([0, 0, 1, 1, 1, 2]))
+    kinds = rng.choices([*CRASHES, "expire"], k=rng.choice([0, 0, 1, 1, 1, 2]))
     kinds += rng.choices(["enqueue", "reject", "repeat" if event["kind"] == "continue" else "enqueue"], k=rng.choice([0, 0, 1, 2]))
     rng.shuffle(kinds)
     if "pause" in kinds and rng.random() < 0.5:
         kinds.append("wake")
     if rng.random() < 0.35:
         kinds.append(rng.choice(CANCELS))
-    if {"kill", "pause", *CANCELS}.intersection(kinds):
+    if {"kill", "pause", "expire", *CANCELS}.intersection(kinds):
         request.pop("durability", None)  # otherwise timing would decide which steps are saved
     faults: list[Part] = [{"kind": kind, "at": rng.randrange(60)} for kind in kinds]
     for index, fault in enumerate(faults):
-        if fault["kind"] not in (*CRASHES, "wake"):
+        if fault["kind"] not in (*CRASHES, "expire", "wake"):
             fault |= _protocol(rng)
             if index and kinds[index - 1] != "drain" and rng.random() < 0.4:
                 del fault["at"]

@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
 import copy
 import dataclasses
 import itertools
 import os
+import signal
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -27,27 +29,17 @@ from model.server.grammar import CANCELS, CRASHES
 from model.server.reader import STALE, Reader
 from model.stage import Stage
 
-SHORT_TTL, LONG_TTL = 2, 20  # seconds
+TTL = 2  # seconds
 
 
 def play(plan: Plan, stage: Stage) -> None:
-    """Play a plan. If it fails and a claim may have expired on a busy machine, play it again with a long TTL."""
+    """Play a plan."""
     os.environ["WORLD"] = str(stage.port)
-    with contextlib.ExitStack() as stack:
-        with stage.lock:  # the handler must know a server before its first message
-            first, second = (stack.enter_context(contextlib.closing(Player(plan, stage, ttl))) for ttl in (SHORT_TTL, LONG_TTL))
-            players = {pid: player for player in (first, second) for pid in player.deployment.servers} | {os.getpid(): first}
-            stage.listen(lambda message: players[message["pid"]].handle(message))
-        try:
-            first.play()
-        except Violation as violation:
-            if not first.has_unplanned_attempts():
-                raise
-            stage.note(f"the plan starts again, because an unplanned takeover may have caused {violation.check}")
-            stage.count("unplanned takeover")
-            first.close()
-            players[os.getpid()] = second
-            second.play()
+    with stage.lock:  # the handler must know a server before its first message
+        player = Player(plan, stage)
+        stage.listen(player.handle)
+    with contextlib.closing(player):
+        player.play()
 
 
 def _pinned(request: Part, application: Application) -> Part:
@@ -74,18 +66,16 @@ class Turn:
 class Player:
     """Plays one plan. The world's handler and the main thread share the fields of the current event under the stage's lock."""
 
-    def __init__(self, plan: Plan, stage: Stage, ttl: int) -> None:
+    def __init__(self, plan: Plan, stage: Stage) -> None:
         self._plan, self._stage, self._memory = plan, stage, InMemorySaver()
         crashes = sum(fault["kind"] in CRASHES for event in plan["events"] for fault in event.get("faults", []))
-        self.deployment = Deployment(stage, 2 + crashes, ttl)
+        self.deployment = Deployment(stage, 2 + crashes, TTL)
         self._thread, self._turns = "", dict[str, Turn]()  # by the user in their context
         self._clock, self._kinds = itertools.count(), {part["kind"] for part in walk(plan["graph"])}
         # The current event:
         self._open: list[Turn] = []  # in the order of their admission
         self._target: Key | None = None  # the world holds this call of the first run
         self._holders: list[Server] = []
-        self._facts: set[str] = set()
-        self._planned = 0  # the thread's attempts before the event, plus the event's crashes
 
     def play(self) -> None:
         path = self._stage.folder / "app.py"
@@ -103,10 +93,6 @@ class Player:
             if turn.reader:
                 turn.reader.close()
         self.deployment.close()
-
-    def has_unplanned_attempts(self) -> bool:
-        """Report whether the current event has made more attempts than its runs and crashes surely need."""
-        return bool(self._open) and self._record()["attempt"] > self._planned + sum(bool(t.actual.calls) for t in self._open)
 
     def handle(self, message: Part) -> Any:
         """Respond to a message for the world."""
@@ -212,8 +198,7 @@ class Player:
 
     def _play(self, first: Turn) -> None:
         memory, deployment = self._memory, self.deployment
-        self._open, self._planned = [first], self._record()["attempt"]
-        self._facts = {"answer"} if first.request["kind"] == "continue" and self._view(self._reference).questions else set()
+        self._open = [first]
         before = copy.deepcopy((memory.storage, memory.writes, memory.blobs))
         self._predict(first)
         self._inject_faults(first)
@@ -222,7 +207,7 @@ class Player:
             heads = self._heads()
             deployment.wake()
             if changed := self._heads() ^ heads:
-                raise Violation(Invariant.TURNS, "fenced", f"a former worker has changed {sorted(changed)}", self._facts)
+                raise Violation(Invariant.TURNS, "fenced", f"a former worker has changed {sorted(changed)}")
         if first.cancel:
             memory.storage, memory.writes, memory.blobs = before
         if first.cancel == "interrupt":
@@ -258,12 +243,13 @@ class Player:
                 kind = "reject"
             self._stage.note(f"  {kind} during {self._target[0]}")
             self._stage.count(f"fault {kind}")
-            self._facts.add(kind)
             if kind in CRASHES:
                 self._crash(server, kind, next(targets, None))
                 continue
             if kind == "wake":
                 deployment.wake()
+            elif kind == "expire":
+                self._expire(server)
             elif kind == "repeat":
                 self._call(*request, status=409)
             else:
@@ -281,7 +267,6 @@ class Player:
             self._stage.lock.notify_all()
 
     def _crash(self, server: Server, kind: str, target: Key | None) -> None:
-        self._planned += kind != "drain"  # a draining process may finish the run
         self.deployment.crash(server, kind)
         with self._stage.lock:
             server.is_draining = True  # no later fault waits for this process
@@ -293,6 +278,13 @@ class Player:
         elif kind == "pause":
             for turn in self._open:
                 turn.reader.reconnect()
+
+    def _expire(self, server: Server) -> None:
+        """Stall a process until it has lost its run, as a busy machine does. The checks do not learn of this fault."""
+        attempt = self._record()["attempt"]
+        server.signal(signal.SIGSTOP)
+        self.deployment.until("no process takes the run over", lambda: self._record()["attempt"] > attempt)
+        server.signal(signal.SIGCONT)
 
     def _overlap(self, kind: str, fault: Part) -> None:
         """Cancel the held run, or send another message, or both."""
@@ -325,17 +317,29 @@ class Player:
             ended = {key_of(call) for call in earlier.actual.calls if call.get("ended", began) < began}
             if late := [call["name"] for call in earlier.actual.calls if key_of(call) not in ended]:
                 message = f"run {later.request['number']} has begun before run {earlier.request['number']} has finished {late}"
-                raise Violation(Invariant.TURNS, "order", message, self._facts)
+                raise Violation(Invariant.TURNS, "order", message)
         if any(turn.cancel and turn.actual.calls for turn in self._open[1:]):
-            raise Violation(Invariant.TURNS, "order", "a run has begun although it was cancelled in the queue", self._facts)
+            raise Violation(Invariant.TURNS, "order", "a run has begun although it was cancelled in the queue")
 
     def _check_thread(self) -> None:
         actual, expected, last = self._view(self._observer), self._view(self._reference), self._open[-1]
         if actual != expected:
-            raise Violation(Invariant.TRANSPARENCY, "state", f"the thread is\n  {actual}\ninstead of\n  {expected}", self._facts)
+            raise Violation(Invariant.TRANSPARENCY, "state", f"the thread is\n  {actual}\ninstead of\n  {expected}")
         right = "error" if last.expected.outcome["error"] else "interrupted" if expected.next or expected.questions else "idle"
         if not last.cancel and (status := self._call("")["status"]) != right:
-            raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}", self._facts)
+            raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}")
+
+    def _check_repeats(self, turn: Turn) -> None:
+        """Allow each takeover, planned or not, to repeat the calls of one step. A takeover excuses nothing else."""
+        entry = next(entry for entry in self._record()["ended"] if entry["run_id"] == turn.run_id)
+        takeovers = entry["attempt"] - entry["first_attempt"]
+        self._stage.count("takeover", takeovers)
+        turn.actual.is_taken_over = takeovers > 0
+        made, wanted = (collections.Counter(map(key_of, run.calls)) for run in (turn.actual, turn.expected))
+        steps = {call["checkpoint"] for call in turn.expected.calls if key_of(call) in made - wanted and wanted[key_of(call)] == 1}
+        if turn.request["durability"] == "sync" and len(steps) > takeovers:
+            message = f"run {turn.request['number']} has repeated {len(steps)} steps in {takeovers} takeovers"
+            raise Violation(Invariant.ONCE, "repeated", message)
 
     def _check_run(self, turn: Turn) -> None:
         name, expected = f"run {turn.request['number']}", turn.expected
@@ -347,9 +351,9 @@ class Player:
             return
         right = "interrupted" if turn.cancel else "error" if expected.outcome["error"] else "success"
         if (status := self._call(f"/runs/{turn.run_id}")["status"]) != right:
-            raise Violation(Invariant.TURNS, "status", f"{name} ends with {status}, not {right}", self._facts)
+            raise Violation(Invariant.TURNS, "status", f"{name} ends with {status}, not {right}")
         if not turn.cancel:
-            may_repeat = turn is self._open[0] and self._facts.intersection(CRASHES)
+            self._check_repeats(turn)
             turn.actual.view = expected.view  # only the last run's state can be read, and it is equal
-            compare(turn.request, expected, turn.actual, self._facts | ({"takeover"} if may_repeat else set()))
+            compare(turn.request, expected, turn.actual)
             turn.reader.check(expected.view, self._kinds, has_failed=right == "error")
