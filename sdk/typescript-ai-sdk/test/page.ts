@@ -1,0 +1,38 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The class behind `useChat`, connected to the adapter without a browser.
+
+import { Chat } from "@ai-sdk/react";
+import { DefaultChatTransport, getToolName, isToolUIPart, type UIMessage } from "ai";
+import type { HawserChats } from "../src/index.js";
+
+export type Page = Chat<UIMessage>;
+
+/** Loads the page of a chat. It does not resume the chat's stream. */
+export async function load(chats: HawserChats, id: string): Promise<Page> {
+  const transport = new DefaultChatTransport({
+    fetch: (_, init) => (init?.body ? chats.send(id, JSON.parse(String(init.body))) : chats.resume(id)),
+  });
+  return new Chat({ id, transport, messages: await chats.messages(id) });
+}
+
+/** Approves the open approval requests, and waits for the answer. */
+export async function approve(page: Page): Promise<void> {
+  for (const part of page.lastMessage?.parts.filter(isToolUIPart) ?? []) {
+    if (part.state === "approval-requested") await page.addToolApprovalResponse({ id: part.approval.id, approved: true });
+  }
+  await page.sendMessage();
+}
+
+/** Returns one line for each text and each tool call. */
+export function lines(messages: UIMessage[]): string[] {
+  return messages
+    .flatMap(({ parts }) => parts)
+    .flatMap((part) => {
+      if (part.type === "text") return [part.text];
+      if (!isToolUIPart(part)) return [];
+      const result = part.state === "output-available" ? JSON.stringify(part.output) : (part.errorText ?? part.state);
+      return [`${getToolName(part)}: ${result}`];
+    });
+}
