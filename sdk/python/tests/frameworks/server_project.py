@@ -57,6 +57,16 @@ for step in ("_load", "_begin", "_call_graph", "_end"):
     add_crash_point(step)
 
 
+async def make(attempt, last_attempt, make=Attempt.make):
+    """Create the file postponed when a run has to wait for the last attempt of another run."""
+    await make(attempt, last_attempt)
+    if last_attempt.locked() and hasattr(attempt, "_run") and not hasattr(attempt, "_own"):
+        pathlib.Path("postponed").touch()
+
+
+Attempt.make = make
+
+
 def copy_thread(*args, copy=ServerSaver.copy_thread):
     copy(*args)
     crash_point("copy")

@@ -350,12 +350,12 @@ def test_a_thread_of_the_saver_is_adopted_with_its_question(server, sdk):
     assert sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"] == "second?"
 
 
-def test_server_trial_sync_nodes_of_many_runs_execute_concurrently(sdk):
+def test_sync_nodes_of_many_runs_execute_concurrently(sdk):
     runs = sdk.runs.create_batch([{"assistant_id": "crowd", "input": say("hi")}] * 40)
     assert [texts(sdk.runs.join(run["thread_id"], run["run_id"])) for run in runs] == [["hi"]] * 40
 
 
-def test_server_trial_a_full_stream_fails_no_run(server, sdk, thread):
+def test_a_full_stream_fails_no_run(server, sdk, thread):
     *_, last = sdk.runs.stream(thread, "flood", input=say("a"), stream_mode=["custom", "values"])
     assert "streams no further events" in server.log.read_text()
     assert texts(last.data) == turns("a")

@@ -1,14 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs of the LangGraph server survive killed, paused and stopped processes. SHORT=1 omits the tests named server_trial."""
+"""Runs of the LangGraph server survive killed, paused and stopped processes."""
 
 from __future__ import annotations
 
-import contextlib
 import signal
-import subprocess
-import time
 
 import httpx
 import pytest
@@ -43,12 +40,7 @@ def await_kill(workers):
     until(lambda: any(each.poll() == -signal.SIGKILL for each in workers.values()))
 
 
-def points(*names):
-    """Return crash points, all but the first for the trial only."""
-    return pytest.mark.parametrize("point", names, ids=[names[0], *(f"server_trial-{name}" for name in names[1:])])
-
-
-@points("_call_graph", "_load", "_begin", "token", "_end")
+@pytest.mark.parametrize("point", ["_call_graph", "_load", "_begin", "token", "_end"])
 def test_a_run_continues_with_its_request_after_a_kill(front, workers, thread, point):
     (front.deployment.folder / f"kill-{point}").touch()
     *_, last = front.sdk.runs.stream(thread, "chat", input=say("hi"), context={"tone": "dry"}, interrupt_before=["send"])
@@ -59,7 +51,7 @@ def test_a_run_continues_with_its_request_after_a_kill(front, workers, thread, p
     assert [run["status"] for run in front.sdk.runs.list(thread)] == ["success"]
 
 
-@points("answer", "_begin", "_call_graph")
+@pytest.mark.parametrize("point", ["answer", "_begin", "_call_graph"])
 def test_one_yes_answers_one_question(front, workers, thread, point):
     front.sdk.runs.wait(thread, "approval", input=say("hi"))
     (front.deployment.folder / f"kill-{point}").touch()
@@ -96,7 +88,7 @@ def test_a_paused_worker_writes_nothing(front, workers, thread):
     assert written() == before
 
 
-@pytest.mark.parametrize("graph", ["chat", pytest.param("nested", id="server_trial")])
+@pytest.mark.parametrize("graph", ["chat", "nested"])
 def test_sigterm_finishes_the_step_and_hands_over_the_run(front, workers, thread, graph):
     hold = front.deployment.hold()
     run = front.sdk.runs.create(thread, graph, input=say(hold.text))["run_id"]
@@ -110,25 +102,23 @@ def test_sigterm_finishes_the_step_and_hands_over_the_run(front, workers, thread
     assert hold.await_workers() == [stopped.pid] != [values["pid"]]
 
 
-def test_server_trial_queued_runs_keep_their_order_after_a_kill(front, workers, thread):
+def test_queued_runs_keep_their_order_after_a_kill(front, workers, thread):
     hold = front.deployment.hold()
     runs = [front.sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in (hold.text, "b", "c")]
     workers[hold.await_workers()[0]].kill()
-    start = time.monotonic()
     hold.await_workers(2)
-    print(f"takeover after {time.monotonic() - start:.1f} s")  # noqa: T201
     hold.release()
     assert texts(front.sdk.runs.join(thread, runs[-1])) == turns(hold.text, "b", "c")
 
 
-def test_server_trial_a_run_that_kills_its_workers_fails(front, workers, thread):
+def test_a_run_that_kills_its_workers_fails(front, workers, thread):
     front.workers += [front.deployment.start() for _ in range(2)]
     *_, last = front.sdk.runs.stream(thread, "chat", input=say("poison"))
     assert last.data["error"] == "RunCrashed"
     assert sum(each.poll() is None for each in front.workers) == 1
 
 
-def test_server_trial_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
+def test_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
     with Deployment(tmp_path, hawser) as deployment:
         sdk, healthy, poison = deployment.start("--no-worker").sdk, deployment.hold(), deployment.hold("poison")
         runs = [sdk.runs.create(None, "chat", input=say(hold.text)) for hold in (healthy, poison)]
@@ -139,20 +129,20 @@ def test_server_trial_a_run_that_kills_its_workers_fails_no_other_run(hawser, tm
             worker.kill()
             worker.wait()
         worker = deployment.start()
+        until(lambda: (tmp_path / "postponed").exists() or all(worker.pid in hold.await_workers() for hold in (healthy, poison)))
         until(lambda: worker.pid in (*healthy.await_workers(), *poison.await_workers()))
-        time.sleep(3)  # the other run must not begin in this time
+        if worker.pid not in poison.await_workers():
+            healthy.release()
         poison.release()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            worker.wait(3)
-        healthy.release()
         worker.wait(TIMEOUT)
+        (tmp_path / healthy.text).unlink(missing_ok=True)
         deployment.start()
         for run in runs:
             sdk.runs.join(run["thread_id"], run["run_id"])
         assert [sdk.runs.get(run["thread_id"], run["run_id"])["status"] for run in runs] == ["success", "error"]
 
 
-def test_server_trial_a_stream_survives_a_restart_on_the_default_folder(tmp_path):
+def test_a_stream_survives_a_restart_on_the_default_folder(tmp_path):
     with Deployment(tmp_path, None) as deployment:
         server, hold = deployment.start(), deployment.hold()
         parts = server.sdk.runs.stream(None, "chat", input=say(hold.text))
@@ -166,7 +156,7 @@ def test_server_trial_a_stream_survives_a_restart_on_the_default_folder(tmp_path
         assert (tmp_path / "langgraph.hawser").is_dir()
 
 
-def test_server_trial_a_run_times_out(hawser, tmp_path):
+def test_a_run_times_out(hawser, tmp_path):
     with Deployment(tmp_path, hawser) as deployment:
         sdk = deployment.start("--run-timeout", "0.5").sdk
         first, *_, last = sdk.runs.stream(None, "chat", input=say(deployment.hold().text))
@@ -175,7 +165,7 @@ def test_server_trial_a_run_times_out(hawser, tmp_path):
 
 
 @pytest.mark.parametrize("graph", ["memory", "blocking"])
-def test_server_trial_the_sync_node_of_a_paused_worker_writes_nothing(front, workers, thread, graph):
+def test_the_sync_node_of_a_paused_worker_writes_nothing(front, workers, thread, graph):
     hold, hawser = front.deployment.hold(), front.deployment.hawser
     run = front.sdk.runs.create(thread, graph, input=say(hold.text), stream_mode="custom")["run_id"]
     paused = workers[hold.await_workers()[0]]
@@ -198,7 +188,7 @@ def test_server_trial_the_sync_node_of_a_paused_worker_writes_nothing(front, wor
     assert list(front.sdk.runs.join_stream(thread, run)) == parts
 
 
-def test_server_trial_deploys_during_a_long_node_are_no_crashes(hawser, tmp_path):
+def test_deploys_during_a_long_node_are_no_crashes(hawser, tmp_path):
     with Deployment(tmp_path, hawser) as deployment:
         server, hold = deployment.start(), deployment.hold()
         run = server.sdk.runs.create(None, "chat", input=say(hold.text))
@@ -213,7 +203,7 @@ def test_server_trial_deploys_during_a_long_node_are_no_crashes(hawser, tmp_path
         assert texts(server.sdk.runs.join(run["thread_id"], run["run_id"])) == turns(hold.text)
 
 
-def test_server_trial_a_kill_during_a_copy_leaves_no_thread(front, workers, thread):
+def test_a_kill_during_a_copy_leaves_no_thread(front, workers, thread):
     hawser = front.deployment.hawser
     front.sdk.threads.update(thread, metadata={"origin": thread})
     front.sdk.runs.wait(thread, "nested", input=say("hi"))

@@ -27,7 +27,7 @@ def run_page(page, **urls):
     return subprocess.check_output([sys.executable, "-c", program], text=True, timeout=120)
 
 
-def test_server_trial_the_example_survives_a_kill(hawser, tmp_path):
+def test_the_example_survives_a_kill(hawser, tmp_path):
     with Deployment(tmp_path, hawser) as deployment:
         deployment.env["API_KEYS"] = '{"key": "ada"}'
         first = deployment.start("--config", EXAMPLE / "langgraph.json")
@@ -41,7 +41,7 @@ def test_server_trial_the_example_survives_a_kill(hawser, tmp_path):
         assert second.runs.join(run["thread_id"], run["run_id"]) == {"count": 20}
 
 
-def test_server_trial_the_programs_of_the_guides(hawser, tmp_path_factory):
+def test_the_programs_of_the_guides(hawser, tmp_path_factory):
     config = {"graphs": {"agent": "server_project:chat"}}
     with (
         Deployment(tmp_path_factory.mktemp("old"), hawser, **config) as a,
@@ -56,7 +56,7 @@ def test_server_trial_the_programs_of_the_guides(hawser, tmp_path_factory):
         assert texts(new.sdk.runs.wait(thread["thread_id"], "agent", input=say("again"))) == turns("Hello", "again")
 
 
-def test_server_trial_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
+def test_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
     thread, file = str(uuid.uuid4()), str(tmp_path / "old.sqlite")
     with SqliteSaver.from_conn_string(file) as saver:
         graph = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask").compile(saver)

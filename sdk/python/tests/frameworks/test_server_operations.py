@@ -43,7 +43,7 @@ def waiting(server, thread):
 
 
 @pytest.mark.parametrize("origin", ["run", "copy", "saver"])
-def test_server_trial_the_console_lists_a_question_and_refuses_its_answer(server, origin):
+def test_the_console_lists_a_question_and_refuses_its_answer(server, origin):
     sdk, hawser, thread = server.sdk, server.deployment.hawser, str(uuid.uuid4())
     if origin == "saver":
         builder = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask")
@@ -62,13 +62,13 @@ def test_server_trial_the_console_lists_a_question_and_refuses_its_answer(server
     assert (values["answers"], waiting(server, thread)) == (["yes", "yes"], [])
 
 
-def test_server_trial_a_task_without_output_closes_its_question(server, thread):
+def test_a_task_without_output_closes_its_question(server, thread):
     first, second = server.sdk.runs.wait(thread, "pair", input=say("hi"))["__interrupt__"]
     assert server.sdk.runs.wait(thread, "pair", command={"resume": {first["id"]: "yes"}})["__interrupt__"] == [second]
     assert "__interrupt__" not in server.sdk.runs.wait(thread, "pair", command={"resume": "yes"})
 
 
-def test_server_trial_a_malformed_message_leaves_its_thread_readable(server, thread):
+def test_a_malformed_message_leaves_its_thread_readable(server, thread):
     server.sdk.runs.wait(thread, "chat", input=say("a"))
     assert server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}}).status_code == 422
     assert list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))[-1].event == "error"
@@ -76,12 +76,12 @@ def test_server_trial_a_malformed_message_leaves_its_thread_readable(server, thr
     assert texts(server.sdk.runs.wait(thread, "chat", input=say("c"))) == turns("a", "c")
 
 
-def test_server_trial_a_failing_factory_fails_no_search(server, thread):
+def test_a_failing_factory_fails_no_search(server, thread):
     assert list(server.sdk.runs.stream(thread, "factory", input=say("a")))[-1].event == "error"
     assert [(each["status"], each["values"]) for each in server.sdk.threads.search(ids=[thread])] == [("error", None)]
 
 
-def test_server_trial_an_answer_counts_although_its_node_has_failed(server, thread):
+def test_an_answer_counts_although_its_node_has_failed(server, thread):
     server.sdk.runs.wait(thread, "approval", input=say("hi"))
     (server.deployment.folder / "fail-yes").touch()
     assert list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))[-1].event == "error"
@@ -91,7 +91,7 @@ def test_server_trial_an_answer_counts_although_its_node_has_failed(server, thre
     assert server.sdk.runs.wait(thread, "approval", command={"resume": "later"})["answers"] == ["yes", "later"]
 
 
-def test_server_trial_outages_during_a_long_node_are_no_crashes(node, server, thread):
+def test_outages_during_a_long_node_are_no_crashes(node, server, thread):
     hold = server.deployment.hold()
     run = server.sdk.runs.create(thread, "chat", input=say(hold.text))["run_id"]
     for _ in range(3):
@@ -105,7 +105,7 @@ def test_server_trial_outages_during_a_long_node_are_no_crashes(node, server, th
     assert texts(server.sdk.runs.join(thread, run)) == turns(hold.text)
 
 
-def test_server_trial_a_restore_continues_open_and_interrupted_runs(node, server, thread):
+def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
     sdk, hold, asking = server.sdk, server.deployment.hold(), str(uuid.uuid4())
     sdk.runs.wait(asking, "approval", input=say("hi"), if_not_exists="create")
     runs = [sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in ("a", hold.text, "c")]
@@ -122,7 +122,7 @@ def test_server_trial_a_restore_continues_open_and_interrupted_runs(node, server
     assert sdk.runs.wait(asking, "approval", command={"resume": "no"})["answers"] == ["yes", "no"]
 
 
-def test_server_trial_operators_see_failed_threads_and_the_backlog(node, tmp_path):
+def test_operators_see_failed_threads_and_the_backlog(node, tmp_path):
     with Deployment(tmp_path, node) as deployment:
         server, hawser = deployment.start(), deployment.hawser
         thread = server.sdk.threads.create()["thread_id"]

@@ -16,7 +16,7 @@ from server_processes import Deployment
 PLUGIN = "pytest-asyncio==1.5.0"  # not in requirements.txt, because pytest would load it for the other suites too
 
 
-def test_server_trial_the_suite_of_the_sdk(hawser, tmp_path):
+def test_the_suite_of_the_sdk(hawser, tmp_path):
     source = shutil.copytree(upstream.source("langgraph-sdk"), tmp_path / "source")
     subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", source, PLUGIN], check=True)
     with Deployment(tmp_path, hawser) as deployment:
