@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import importlib.metadata
 import json
 import os
 import sys
 
 import pytest
+from test_private_names import CLEAR_ERROR, error_of_import, remove
 
 from hawserdb import Invalid
 from hawserdb.langgraph.server._project import Project
@@ -69,3 +71,16 @@ def test_the_environment_file_of_a_windows_editor(load):
 def test_an_error_names_its_cause(load, files, message):
     with pytest.raises(Invalid, match=message):
         load(files, ["json.py"], env=".env")
+
+
+def test_an_untested_minor_release_of_langgraph_is_refused(monkeypatch):
+    version = importlib.metadata.version
+    monkeypatch.setattr(importlib.metadata, "version", lambda name: "1.4.0" if name == "langgraph" else version(name))
+    assert CLEAR_ERROR.fullmatch(error := error_of_import(monkeypatch, "langgraph.server"))
+    assert "langgraph>=1.3.5,<1.4" in error
+
+
+@pytest.mark.parametrize("name", ["langgraph.stream", "langgraph.runtime.RunControl"])
+def test_a_missing_part_of_langgraph_gives_one_clear_error(monkeypatch, name):
+    remove(monkeypatch, name)
+    assert CLEAR_ERROR.fullmatch(error_of_import(monkeypatch, "langgraph.server"))

@@ -6,6 +6,9 @@
 from ..._base.extra import extra
 
 with extra("langgraph-server"):
-    from ._app import create_app
+    from . import compat
+
+    with compat.LANGGRAPH.checked({}):
+        from ._app import create_app
 
 __all__ = ["create_app"]

@@ -16,6 +16,7 @@ from langgraph_sdk import Auth
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from ..._base.signatures import signature_of
 from ...errors import Invalid
 from ._wire import Json, is_equal, listed, plain
 from .compat import authenticator_of, handler_of, resources_of
@@ -115,7 +116,7 @@ def check_auth(auth: object) -> Auth:
     """Return the project's ``Auth``, or raise Invalid if the server would not call all of its handlers."""
     if not isinstance(auth, Auth) or not authenticator_of(auth):
         raise Invalid("auth.path must name a langgraph_sdk.Auth that has an @auth.authenticate function")
-    for name, parameter in inspect.signature(authenticator_of(auth)).parameters.items():
+    for name, parameter in signature_of(authenticator_of(auth)).parameters.items():
         if name not in ARGUMENTS and parameter.default is parameter.empty:
             raise Invalid(f"the authenticate function has the parameter {name!r}; use only {', '.join(ARGUMENTS)}")
     if unknown := resources_of(auth) - {"*", "threads", "assistants", "crons", "store"}:
@@ -130,7 +131,7 @@ async def authenticate(auth: Auth | None, request: Request, body: object) -> Cal
     function, headers = authenticator_of(auth), request.headers
     values = (request, request.scope, body, request.scope["path"], request.method, request.path_params, dict(request.query_params))
     offered = dict(zip(ARGUMENTS, (*values, dict(headers.raw), headers.get("authorization")), strict=True))
-    arguments = {name: offered[name] for name in inspect.signature(function).parameters if name in offered}
+    arguments = {name: offered[name] for name in signature_of(function).parameters if name in offered}
     try:
         result = function(**arguments) if inspect.iscoroutinefunction(function) else await asyncio.to_thread(function, **arguments)
         user = _fields_of(await result if inspect.isawaitable(result) else result)

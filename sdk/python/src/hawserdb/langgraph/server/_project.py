@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
-import inspect
 import json
 import os
 import pathlib
@@ -21,6 +20,7 @@ from langgraph.pregel import Pregel
 from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 
+from ..._base.signatures import signature_of
 from ...errors import Invalid
 from ._auth import check_auth
 from ._wire import Fields, Json, checked
@@ -57,7 +57,7 @@ def checked_ttl(given: object) -> Json:
 def factory_parameters(factory: Any) -> dict[str, str]:
     """Map each parameter of a graph factory to "config" or "runtime"."""
     kinds = {}
-    for name, parameter in inspect.signature(factory).parameters.items():
+    for name, parameter in signature_of(factory).parameters.items():
         if name == "runtime" or "ServerRuntime" in str(parameter.annotation):
             kinds[name] = "runtime"
         elif name == "config" or "RunnableConfig" in str(parameter.annotation):

@@ -10,12 +10,11 @@ from collections.abc import AsyncGenerator, Iterator
 from typing import Any
 
 from langchain_core.messages import AIMessage, AIMessageChunk
-from langgraph.stream import StreamChannel, StreamTransformer
 
 from ._events import Part
 from ._run_parts import PAUSED
 from ._wire import Json, pick
-from .compat import message_to_events
+from .compat import StreamChannel, StreamTransformer, message_to_events
 
 TASKS = "hawser-tasks"
 

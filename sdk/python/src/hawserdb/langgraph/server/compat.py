@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Every use of the private parts of langgraph-sdk and langchain-core, which have no public API for a server."""
+"""Every use of the private parts of LangGraph, its SDK and langchain-core, which have no public API for a server."""
 
 from __future__ import annotations
 
@@ -9,19 +9,34 @@ import os
 import types
 from typing import Any
 
-from langgraph.store.base import BaseStore
-from langgraph_sdk import Auth
-
+from ..._adapters.compat import LANGCHAIN_CORE
 from ..._adapters.release import Release
 
-RELEASE = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17")
+LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.3.5")
+SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
-with RELEASE.checked({f"langgraph_sdk.Auth.{name}": "" for name in ("_authenticate_handler", "_global_handlers", "_handlers")}):
+LANGGRAPH.refuse_newer()
+
+with LANGGRAPH.checked({}):
+    from langgraph.store.base import BaseStore
+    from langgraph.stream import StreamChannel as StreamChannel
+    from langgraph.stream import StreamTransformer as StreamTransformer
+
+with LANGCHAIN_CORE.checked({}):
     from langchain_core.language_models._compat_bridge import message_to_events as message_to_events
+
+_SDK_PARTS = (
+    "langgraph_sdk.Auth._authenticate_handler",
+    "langgraph_sdk.Auth._global_handlers",
+    "langgraph_sdk.Auth._handlers",
+    "langgraph_sdk._async.client._registered_transports",
+    "langgraph_sdk._async.client.get_client.__LANGGRAPH_DEFER_LOOPBACK_TRANSPORT",
+)
+
+with SDK.checked(dict.fromkeys(_SDK_PARTS, "")):
+    from langgraph_sdk import Auth
     from langgraph_sdk._async import client as _client
     from langgraph_sdk.runtime import _ExecutionRuntime, _ReadRuntime
-
-RELEASE.check({"langgraph_sdk._async.client._registered_transports": ""})
 
 
 def connect_local_clients(app: object) -> None:
