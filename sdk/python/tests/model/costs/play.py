@@ -43,8 +43,7 @@ def play(plan: Plan, stage: Stage) -> None:
     small["operations"] += plan["size"] * len(plan["parts"])
     if exceeded := [name for name in ("operations", "requests", "bytes") if large[name] > MAX_GROWTH * small[name]]:
         growth = ", ".join(f"{large[name] / small[name]:.0f} times the {name}" for name in exceeded)
-        facts = [kind_of(part, is_async="async" in plan) + "-one-by-one" * ("one_by_one" in part) for part in plan["parts"]]
-        raise Violation(Invariant.COST, exceeded[0], f"{SCALE} times the size needs {growth}", facts)
+        raise Violation(Invariant.COST, exceeded[0], f"{SCALE} times the size needs {growth}")
 
 
 class Driver:

@@ -102,7 +102,7 @@ class World:
             Process(self).execute()
             if self.is_over:
                 return
-        raise self.run.violation(Invariant.PROGRESS, "endless", "it does not end", [])
+        raise self.run.violation(Invariant.PROGRESS, "endless", "it does not end")
 
     @property
     def now(self):
@@ -152,7 +152,7 @@ class Process:
             self.world.is_over = True
             unread = len(self.journal.about.get("inbox", ())) + len(self.world.messages) - self.journal.about.get("read", 0)
             if unread < len(self.run.inbox):
-                raise self.run.violation(Invariant.MESSAGES, "lost", f"{self.run.inbox[0]} has vanished", [])
+                raise self.run.violation(Invariant.MESSAGES, "lost", f"{self.run.inbox[0]} has vanished")
         except Failure as failure:
             self.journal.about["failed"], self.journal.questions["Retry?"] = [*failure.args], {"kind": FAILED, "answer": "again"}
             self.world.stored, self.run.retry = self.journal.encode(), "due"
@@ -180,9 +180,7 @@ class Process:
             self.feed(self.engine.root, events.Idle(self))
             if self.pending and not self.posted:
                 return True
-        raise self.run.violation(
-            Invariant.PROGRESS, "stuck", f"the engine holds {[step.key for step in self.engine.root.held]}", []
-        )
+        raise self.run.violation(Invariant.PROGRESS, "stuck", f"the engine holds {[step.key for step in self.engine.root.held]}")
 
     def move_world(self):
         """End some slow work. Without any, send a message or advance the clock, and perhaps do both during a suspension."""
@@ -191,12 +189,12 @@ class Process:
             self.pending.pop(rng.randrange(len(self.pending)))
             return
         if not self.timers:
-            raise self.run.violation(Invariant.PROGRESS, "stuck", "nothing can continue it", self.run.pending())
+            raise self.run.violation(Invariant.PROGRESS, "stuck", "nothing can continue it")
         for op in self.run.pending():
             record = self.run.records[op["id"]]
             record.latest = min(record.latest, self.reference.now)
             if op["kind"] in programs.WAITS and not self.reference.is_blocked(self.run, op):
-                raise self.run.violation(Invariant.PROGRESS, "stuck", f"{op['id']} is due", [op])
+                raise self.run.violation(Invariant.PROGRESS, "stuck", f"{op['id']} is due")
         world.stored, suspends = self.journal.encode(), rng.random() < 0.5
         for _ in range(rng.randint(1, 2) if suspends else 1):
             if self.listeners and rng.random() < 0.5:
@@ -397,6 +395,6 @@ class Process:
             self.run.repeats += 1
             return events.Answer("again", {})
         if not self.run.may_ask_about_replay():
-            raise self.run.violation(Invariant.QUESTIONS, "needless", f"it asks: {command.question}", [op])
+            raise self.run.violation(Invariant.QUESTIONS, "needless", f"it asks: {command.question}")
         self.world.is_over = True  # the reference does not follow a person's decision
         raise Stop

@@ -33,11 +33,7 @@ MAX_FINAL_ROUNDS = 200
 def play(plan: Plan, stage: Stage) -> None:
     if not programs.is_sound(plan):
         raise Invalid
-    try:
-        Director(plan, stage).play()
-    except Violation as violation:
-        violation.facts |= {option for option in ("uvloop", "threads") if plan.get(option)}
-        raise
+    Director(plan, stage).play()
 
 
 def _is_crash(event: Event) -> bool:
@@ -127,7 +123,7 @@ class Director:
                 durable.send(run.id, message[0], hawser=sender)
         except hawserdb.Invalid as error:
             if durable.status(run.id, hawser=self.hawser).state not in ("done", "cancelled"):
-                raise run.violation(Invariant.MESSAGES, "refused", str(error), []) from None
+                raise run.violation(Invariant.MESSAGES, "refused", str(error)) from None
             with self.stage.lock:
                 run.inbox.remove(message)
 
@@ -253,7 +249,7 @@ class Director:
         for name, status in statuses.items():
             if not status.owner and found.get(status.id) != (status.state, status.questions):
                 text = f"the backup had {status}, and the restore has {found.get(status.id)}"
-                raise reference.runs[name].violation(Invariant.RESTORES, "status", text, [])
+                raise reference.runs[name].violation(Invariant.RESTORES, "status", text)
         self.workers.fill()
 
     # Processes.
@@ -312,4 +308,4 @@ class Director:
             check_stream(self.session, run)
         for run in self.session.in_state("done"):
             if run.inbox and not re.search("unread|message", str(self.session.statuses[run.name])):
-                raise run.violation(Invariant.MESSAGES, "unread", f"its status omits the unread {run.inbox[0][0]!r}", [])
+                raise run.violation(Invariant.MESSAGES, "unread", f"its status omits the unread {run.inbox[0][0]!r}")

@@ -58,7 +58,7 @@ class Observer:
                 self.stage.count(op.get("host") or op["kind"])
             reference.saw(run, execution, op, message["outcome"])
         elif kind == "broken":
-            raise run.violation(Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}", [op])
+            raise run.violation(Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}")
         elif kind == "call" or not any(not call.is_held for call in record.calls):  # only the first connection is slow
             call = Call(f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id, reference.now)
             if kind == "call":
@@ -83,16 +83,15 @@ class Observer:
         """Return what a run has yet to do before it waits for the next event. Raise if it has done something wrong."""
         if run.is_cancelled:
             is_over = not status or status.state in ("cancelled", "done", "failed")
-            return None if is_over else run.violation(Invariant.PROGRESS, "not-cancelled", f"it is {status}", [])
+            return None if is_over else run.violation(Invariant.PROGRESS, "not-cancelled", f"it is {status}")
         busy = [each for each in self.reference.runs.values() if each is not run and _has_calls_in_flight(each)]
         if not status or not run.executions or run.retry == "due":
             is_due = len(busy) < self.threads and (run.retry or "/" not in run.name)  # a parent answers for the start of its child
-            return run.violation(Invariant.PROGRESS, "not-started", "no worker executes it", []) if is_due else None
+            return run.violation(Invariant.PROGRESS, "not-started", "no worker executes it") if is_due else None
         if self._is_regained(run, status):
             return None
-        pending = run.pending()
         if status.state == "failed" and not re.search("Declined|RunFailed", status.reason):
-            raise run.violation(Invariant.PROGRESS, "failed", f"it has failed: {status.reason}", pending)
+            raise run.violation(Invariant.PROGRESS, "failed", f"it has failed: {status.reason}")
         if status.state == "waiting" and not status.owner:
             return self._compare_questions(run, status)
         stuck = self._stuck(run, status)
@@ -110,7 +109,7 @@ class Observer:
         if not pending or run.culprit:
             if held or (status.state == ("failed" if pending else "done") and not status.owner):
                 return None
-            return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}", pending)
+            return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}")
         if held and self._may_be_asking(run):  # a question stops all branches, and appears when their steps have ended
             return None
         ready = [op for op in pending if not (self.reference.is_blocked(run, op) or self._lacks_thread(run, op))]
@@ -118,13 +117,11 @@ class Observer:
         if has_threads and status.state == "sleeping" and len(ready) < len(pending):
             return None  # the manual allows a thread that is between two steps to stop with its run
         if ready:
-            violation = run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}", ready[:1])
-            violation.facts |= {"owned" if status.owner else status.state}
-            return violation
+            return run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}")
         if held:
             return None
         if status.state != "sleeping" or status.owner:
-            return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}", pending)
+            return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}")
         self._confirm(run, [] if has_threads else [op["id"] for op in pending])
         return None
 
@@ -144,13 +141,13 @@ class Observer:
         """Check the questions of a run that has left its worker. It must wait for one that its code has reached."""
         for text in status.questions:
             if text.removesuffix("?") not in run.ops() and not self.is_expected(run, text):
-                raise run.violation(Invariant.QUESTIONS, "needless", f"it asks: {text}", run.pending())
+                raise run.violation(Invariant.QUESTIONS, "needless", f"it asks: {text}")
         own = [run.ops()[text[:-1]] for text in status.questions if text[:-1] in run.ops()]
         reached = [op for op in own if op["id"] in run.executions[-1].reached]
         self._confirm(run, [op["id"] for op in reached])
         stale = [op for op in reached if not self.reference.is_blocked(run, op)]
         if stale or (not reached and len(own) == len(status.questions)):
-            return run.violation(Invariant.QUESTIONS, "stale", f"{(stale or own)[0]['id']} is still open", stale or own)
+            return run.violation(Invariant.QUESTIONS, "stale", f"{(stale or own)[0]['id']} is still open")
         return None
 
     def is_expected(self, run: Run, question: str) -> bool:

@@ -143,22 +143,8 @@ class Run:
             return True
         return sum(bool(op.get("once")) for op in recorded) > 1
 
-    def violation(self, invariant: Invariant, check: str, text: str, ops: list[Op]) -> Violation:
-        """Return a violation whose facts describe some operations, and the edits and events that the run has met."""
-        facts = {f"{key}={op[key]}" for op in ops for key in ("kind", "style", "host") if key in op} | self.events
-        facts |= {key for op in ops for key in ("once", "stream") if op.get(key)}
-        steps, ids = [op for op in self.ops().values() if op["kind"] == "step"], {op["id"] for op in ops}
-        if any(op.get("name") == other["name"] and op["home"] != other["home"] for op in ops for other in steps):
-            facts.add("namesake")
-        for op in self.ops().values():
-            if op["kind"] in ("race", "pool") and ids & {op["id"], *(member["id"] for member in op["body"])}:
-                facts.add(op["kind"])
-            facts |= {"as_completed"} if op.get("as_completed") and self.workflow.get("async") else set()
-            facts |= {"parallel"} if op["kind"] == "gather" else set()
-        if self.has_crossed:
-            facts |= {"deploy", *(f"{op['edit']}-{op['kind']}" for op in programs.edits_of(self.workflow))}
-        facts |= {"replay"} if len(self.executions) > 1 else set()
-        return Violation(invariant, check, f"run {self.name}: {text}", facts)
+    def violation(self, invariant: Invariant, check: str, text: str) -> Violation:
+        return Violation(invariant, check, f"run {self.name}: {text}")
 
 
 class Reference:
@@ -175,7 +161,7 @@ class Reference:
     def begin(self, name: str, run_id: str, execution: Execution) -> None:
         run = self.runs[name]
         if run.id not in ("", run_id):
-            raise run.violation(Invariant.ONCE, "second-child", f"it was started as {run.id} and as {run_id}", [])
+            raise run.violation(Invariant.ONCE, "second-child", f"it was started as {run.id} and as {run_id}")
         if run.retry and (culprit := run.culprit):
             record = run.records[culprit["id"]]
             record.calls, record.outcomes = [], []
@@ -210,30 +196,24 @@ class Reference:
         if op.get("once") and earlier:
             run.repeats -= 1
             if run.repeats < 0:
-                raise run.violation(
-                    Invariant.ONCE, "repeated", f"{op['id']} has once, and was called again without an answer", [op]
-                )
+                raise run.violation(Invariant.ONCE, "repeated", f"{op['id']} has once, and was called again without an answer")
         if not is_current:  # a paused process may still begin a call that can be repeated
             call.is_interrupted = True
         elif record.outcomes:
             text = f"{op['id']} was called again, although the run had seen {record.outcomes[0]!r}"
-            raise run.violation(Invariant.ONCE, "repeated", text, [op])
+            raise run.violation(Invariant.ONCE, "repeated", text)
         elif any(not each.is_interrupted for each in earlier):
-            raise run.violation(
-                Invariant.ONCE, "dropped", f"{op['id']} was called again, and no fault had hit its first call", [op]
-            )
+            raise run.violation(Invariant.ONCE, "dropped", f"{op['id']} was called again, and no fault had hit its first call")
         elif run.is_cancelled and op["id"] not in run.before_cancel:
-            raise run.violation(Invariant.ONCE, "after-cancel", f"{op['id']} began after the run was cancelled", [op])
+            raise run.violation(Invariant.ONCE, "after-cancel", f"{op['id']} began after the run was cancelled")
         elif twin and twin.outcomes and not twin.calls[-1].failure and len(programs.edits_of(run.workflow)) == 1:
-            raise run.violation(Invariant.QUESTIONS, "missing", f"{op['id']} replaces {op['twin']}, and ran unasked", [op])
+            raise run.violation(Invariant.QUESTIONS, "missing", f"{op['id']} replaces {op['twin']}, and ran unasked")
 
     def saw(self, run: Run, execution: Execution, op: Op, outcome: Any) -> None:
         """Check the outcome that an execution has got for an operation."""
         record = run.records[op["id"]]
         if record.outcomes and record.outcomes != [outcome]:
-            raise run.violation(
-                Invariant.IDENTITY, "changed", f"{op['id']} was {record.outcomes[0]!r}, and now is {outcome!r}", [op]
-            )
+            raise run.violation(Invariant.IDENTITY, "changed", f"{op['id']} was {record.outcomes[0]!r}, and now is {outcome!r}")
         if not record.outcomes:
             self._check_first_outcome(run, op, outcome)
         record.outcomes = [outcome]
@@ -256,7 +236,7 @@ class Reference:
         }[kind]()
         if outcome not in allowed:
             invariant, check = (Invariant.MESSAGES, "order") if kind == "receive" else (Invariant.IDENTITY, "foreign")
-            raise run.violation(invariant, check, f"{op['id']} got {outcome!r}; its own outcomes are {allowed}", [op])
+            raise run.violation(invariant, check, f"{op['id']} got {outcome!r}; its own outcomes are {allowed}")
         if kind == "receive":
             run.inbox.pop(0)
         elif kind == "race" and (winner := run.ops()[outcome])["kind"] == "sleep":
@@ -269,12 +249,12 @@ class Reference:
         deadline = record.earliest + run.ops(1, 0)[op["id"]]["hours"] - SLACK
         if self.now < deadline:
             text = f"{op['id']} ended {deadline + SLACK - self.now:g} hours early"
-            raise run.violation(Invariant.IDENTITY, "early-timeout", text, [op])
+            raise run.violation(Invariant.IDENTITY, "early-timeout", text)
         if record.answers:
-            raise run.violation(Invariant.MESSAGES, "lost-answer", f"{op['id']} timed out after it was answered", [op])
+            raise run.violation(Invariant.MESSAGES, "lost-answer", f"{op['id']} timed out after it was answered")
         if receives and run.inbox and run.inbox[0][1] < deadline:
             text = f"{op['id']} expired, although {run.inbox[0][0]!r} had arrived before its deadline"
-            raise run.violation(Invariant.MESSAGES, "timer-overtakes", text, [op])
+            raise run.violation(Invariant.MESSAGES, "timer-overtakes", text)
 
     def has_ended(self, run: Run) -> bool:
         return bool(run.executions) and not run.retry and (not run.pending() or run.culprit is not None)

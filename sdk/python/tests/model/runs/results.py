@@ -23,7 +23,7 @@ def check_result(session: Session, run: Run) -> None:
     wrong = {name: value for name, value in result["outcomes"].items() if run.records[name].outcomes != [value]}
     losers = {member["id"] for op in run.ops().values() if op["kind"] == "race" for member in op["body"]}
     if wrong or result["run"] != run.name or expected - losers - result["outcomes"].keys():
-        raise run.violation(Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}", [])
+        raise run.violation(Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}")
 
 
 def read_stream(session: Session, run: Run) -> tuple[dict[str, list[Any]], bool]:
@@ -34,7 +34,7 @@ def read_stream(session: Session, run: Run) -> tuple[dict[str, list[Any]], bool]
     events = list(reader)
     timer.cancel()
     if not events or events[-1].type != "end":
-        raise run.violation(Invariant.STREAMS, "endless", "it is done, but its stream does not end", [])
+        raise run.violation(Invariant.STREAMS, "endless", "it is done, but its stream does not end")
     for event in events:
         if event.type == "chunk":
             steps[event.step].append(event.value)
@@ -54,7 +54,7 @@ def check_announcements(session: Session, run: Run) -> None:
         record = run.records[name]
         expected = [("question", name), ("answer", next(iter(record.outcomes or record.answers), None))]
         if shown[name] not in ([expected] if is_whole else [expected, expected[1:], []]):
-            raise run.violation(Invariant.STREAMS, "announcement", f"a reader has {shown[name]} instead of {expected}", [])
+            raise run.violation(Invariant.STREAMS, "announcement", f"a reader has {shown[name]} instead of {expected}")
         if shown[name]:
             session.stage.count("announcements")
 
@@ -76,5 +76,5 @@ def check_stream(session: Session, run: Run) -> None:
         expected, op = [f"{name} begins", call.receipt], run.ops()[name]
         is_late = op.get("once") and call.is_interrupted  # a former owner records such an outcome, but cannot stream
         if shown != (expected[: len(shown)] if is_late else expected):
-            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}", [op])
+            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}")
     session.stage.count("streams")
