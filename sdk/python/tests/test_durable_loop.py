@@ -13,6 +13,7 @@ import socket
 import sys
 import threading
 import time
+import types
 
 import pytest
 from outside import command, output, python, working
@@ -20,8 +21,12 @@ from runs import idle_in
 from wait import until
 
 from hawserdb import durable
-from hawserdb.durable import blocks, monitor, shared_loop
+from hawserdb._base.monotonic import now
+from hawserdb.durable import blocks, loops, monitor, shared_loop
+from hawserdb.durable.execution import Execution
 from hawserdb.durable.loops import is_held_back
+
+HOUR = 3600
 
 
 @pytest.fixture(autouse=True)
@@ -203,11 +208,23 @@ def finally_set():
         event.set()
 
 
+@pytest.fixture
+def clock(monkeypatch):
+    """A new shared loop, whose clock is ahead of the real one by ``clock.skipped`` seconds."""
+    clock = types.SimpleNamespace(skipped=0, monotonic=lambda: time.monotonic() + clock.skipped)
+    monkeypatch.setattr(loops, "_monitors", {})
+    monkeypatch.setattr(shared_loop, "time", clock)
+    monkeypatch.setattr(blocks, "time", clock)
+    monkeypatch.setattr(shared_loop.SharedLoop, "time", lambda _: clock.monotonic())
+    monkeypatch.setattr(Execution, "now", lambda execution: now() + clock.skipped - execution.lag())
+    return clock
+
+
 @pytest.mark.parametrize("is_protocol", [False, True])
-def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monkeypatch, is_protocol):
+def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monkeypatch, clock, is_protocol):
     monkeypatch.setattr(monitor, "OVERDUE", 1)
-    monkeypatch.setattr(shared_loop, "GRACE", 2)  # a busy machine needs longer to read the response
-    (client, server), events, threads = socket.socketpair(), [], set()
+    monkeypatch.setattr(shared_loop, "GRACE", HOUR)
+    (client, server), events, threads, victims = socket.socketpair(), [], set(), []
 
     async def request():
         reader, writer = await asyncio.open_connection(sock=client)
@@ -225,7 +242,8 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monk
     async def victim(run):
         while not events:
             await asyncio.sleep(0.01)
-        return await run.step("call", request, timeout=2, retries=0)
+        victims.append(run.sync._execution)
+        return await run.step("call", request, timeout=3 * HOUR, retries=0)
 
     def render_invoice():
         events.append("blocked")
@@ -250,10 +268,14 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monk
         waiting, blocking = victim.start("victim"), blocker.start("blocker")
         until(lambda: "in render_invoice" in caplog.text)
         server.send(b"ok")
-        time.sleep(3)  # the victim's timeout expires
+        for _ in range(4):  # the victim's timeout expires, but the time of the block does not count against its step
+            clock.skipped += HOUR
+            until(lambda: victims[0].lag() >= clock.skipped)
         may_end.set()
+        until(lambda: "answered" in events and not victims[0].attempts)
+        clock.skipped += HOUR  # the timers that expired during the block fire now
         assert waiting.result(timeout=120) == "ok"
-        assert blocking.result(timeout=120) >= 3
+        assert blocking.result(timeout=120) >= 4 * HOUR
     assert events == ["ready", "requested", "blocked", "unblocked", "answered"]
     assert len(threads) == 1
     culprit = "the event loop is blocked" if is_protocol else "workflow 'blocker' blocks the event loop in run 'blocker'"

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import datetime
 import secrets
-import time
 
 import pytest
 from outside import command, output, working
@@ -17,9 +16,10 @@ from wait import until
 
 from hawserdb import Invalid, OutcomeUnknown, durable
 from hawserdb.durable.appends import Appender
-from hawserdb.durable.async_steps import Scheduler
+from hawserdb.durable.async_steps import AsyncStep, Scheduler
 from hawserdb.durable.execution import Execution
 from hawserdb.durable.mailbox import Mailbox
+from hawserdb.durable.stay import Stay
 
 DAY = datetime.timedelta(days=1)
 
@@ -144,19 +144,24 @@ def test_a_message_wins_a_race_against_a_sleep_in_every_replay(db):
     assert advance(db, race, "a", 2) == ["hello", "yes"]
 
 
-def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db):
-    async def block_loop():  # the check for a suspension and the timeout are then due in the same iteration
-        await asyncio.sleep(0.15)
-        time.sleep(0.4)
+def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeypatch):
+    wait = AsyncStep._wait
+
+    async def wait_and_expire(step, future, seconds):
+        """Fire the timeout in the iteration of the loop in which the receive would suspend the idle run."""
+        await wait(step, future, seconds)
+        execution = step._execution
+        if seconds and execution._idle[0] == execution._pauses.transitions and execution.mailbox.has_read:
+            for timer in execution.timers._pending():
+                execution.timers._fire(timer)
 
     @durable.workflow
     async def impatient(run):
-        blocker = asyncio.ensure_future(block_loop())
         try:
-            return await asyncio.wait_for(run.receive(), 0.45)
+            return await asyncio.wait_for(run.receive(), DAY.total_seconds())
         except asyncio.TimeoutError:
-            await blocker
             return "timed out"
 
-    with working(db, impatient):
-        assert impatient.start("a").result(timeout=30) == "timed out"
+    monkeypatch.setattr(AsyncStep, "_wait", wait_and_expire)
+    monkeypatch.setattr(Stay, "to_save_replays", lambda *_, **__: 0)
+    assert advance(db, impatient, "a") == "timed out"
