@@ -15,6 +15,7 @@ from test_private_names import CLEAR_ERROR, error_of_import, remove
 
 from hawserdb import Invalid
 from hawserdb.langgraph.server._project import Project
+from hawserdb.langgraph.server._startup import check_environment, log_notes
 
 GRAPH = "def graph(): return __name__"
 
@@ -84,3 +85,19 @@ def test_an_untested_minor_release_of_langgraph_is_refused(monkeypatch):
 def test_a_missing_part_of_langgraph_gives_one_clear_error(monkeypatch, name):
     remove(monkeypatch, name)
     assert CLEAR_ERROR.fullmatch(error_of_import(monkeypatch, "langgraph.server"))
+
+
+def test_an_encryption_key_is_refused(load):
+    load({".env": "LANGGRAPH_AES_KEY=the-secret"}, env=".env")
+    with pytest.raises(Invalid, match="LANGGRAPH_AES_KEY") as raised:
+        check_environment()
+    assert "the-secret" not in str(raised.value)
+
+
+@pytest.mark.parametrize("handler", ["", "@auth.on.store\nasync def allow(ctx, value): pass"])
+def test_notes_name_variables_without_effect_and_missing_handlers(load, caplog, handler):
+    code = f"from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): return 'ada'\n{handler}"
+    log_notes(load({"my_auth.py": code}, env={"DATABASE_URI": "the-secret"}, auth={"path": "./my_auth.py:auth"}))
+    assert "DATABASE_URI has no effect" in caplog.text
+    assert "the-secret" not in caplog.text
+    assert ("all users share all threads" in caplog.text) == (not handler)

@@ -6,20 +6,20 @@
 from __future__ import annotations
 
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from starlette.exceptions import HTTPException
 
 from ...aio import AsyncAgent
 from . import _assistants, _threads
 from ._assistants import CONFIG
-from ._auth import Caller, Filter
+from ._auth import ANY, Caller, Filter
 from ._backend import Backend
 from ._feed import stream_position
 from ._records import retried
 from ._saver import is_by_id
 from ._state import BREAKPOINT, checkpoint_in, questions, snapshot
-from ._wire import Fields, Json, checked, listed, new_id, pick, plain, timestamp
+from ._wire import Fields, Json, checked, exact, listed, new_id, pick, timestamp
 
 MODES = {"values", "updates", "messages", "messages-tuple", "custom", "tools", "tasks", "checkpoints", "debug", "events"}
 REPEATABLE: Fields = {  # the options that a cron also has
@@ -93,9 +93,13 @@ class Admission:
         if thread_id and options.get("on_completion") == "delete":
             raise HTTPException(422, "on_completion can delete only the thread of a stateless run")
 
-    async def admit(self, protocol: str = "run") -> Admitted:
-        """Authorize and save the run, and wake a worker."""
+    async def admit(self, protocol: str = "run", *, reads: bool = False) -> Admitted:
+        """Authorize and save the run, and wake a worker. ``reads`` means that the response contains state or events."""
         run = await self._authorize(protocol)
+        if reads:
+            self._allowed = replace(
+                self._allowed, also=await self._caller.authorize("threads.read", {"thread_id": self._thread_id})
+            )
         await self._open_thread()
         answers = await self._bind_answers(run)
         run["position"] = await stream_position(self._records, self._thread_id)
@@ -118,7 +122,7 @@ class Admission:
         value = {**run, "kwargs": _checked_request(options, assistant), "prevent_insert_if_inflight": self._strategy == "reject"}
         value |= {"if_not_exists": options.get("if_not_exists", "reject"), "after_seconds": options.get("after_seconds", 0)}
         self._allowed = await self._caller.authorize("threads.create_run", value)
-        run |= {"metadata": plain(value["metadata"]), "request": plain(value["kwargs"]), "user": self._caller.user}
+        run |= {"metadata": value["metadata"], "request": exact(value["kwargs"], "the run"), **self._caller.stored()}
         return {
             **run,
             "graph_id": assistant["graph_id"],
@@ -136,7 +140,8 @@ class Admission:
         except HTTPException:
             if not self._is_stateless and self._options.get("if_not_exists") != "create":
                 raise
-            options = {"thread_id": self._thread_id, "if_exists": "do_nothing", "metadata": dict(self._allowed.equal)}
+            metadata = {**(self._allowed.also or ANY).equal, **self._allowed.equal}
+            options = {"thread_id": self._thread_id, "if_exists": "do_nothing", "metadata": metadata}
             is_temporary = self._is_stateless and self._options.get("on_completion") != "keep"
             fields = {"is_stateless": True, "ttl": STATELESS_TTL} if is_temporary else {}
             await _threads.add(self._backend, self._caller, options, **fields)
@@ -152,7 +157,7 @@ class Admission:
             # LangGraph lets every run that continues a thread pass the next breakpoint.
             continues = not command.get("goto") if command else request.get("input") is None
             return [BREAKPOINT] if continues and not checkpoint else []
-        state = await snapshot(self._backend, {**thread, "graph_id": run["graph_id"]}, run["user"], checkpoint)
+        state = await snapshot(self._backend, {**thread, "graph_id": run["graph_id"]}, self._caller, checkpoint)
         ids = list({each.id for each in (state.interrupts if checkpoint else questions(state))})
         # A node that has failed keeps its answer, so LangGraph would ignore another answer to the same question.
         used = {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(thread.get("answered", ()))

@@ -23,14 +23,16 @@ from starlette.types import Scope
 
 from ...aio import AsyncHawser
 from ...errors import HawserError, Invalid
+from ._auth import SERVER
 from ._backend import Backend
 from ._dispatch import dispatch, dispatch_other, on_error
 from ._guard import Guard
-from ._local import LocalApp
+from ._local import LocalApp, acting_as
 from ._project import Project
 from ._records import log
 from ._response import json_response
 from ._routes import ROUTES
+from ._startup import check_environment, log_notes
 from ._sweeper import sweep
 from ._tasks import background
 from ._worker import work
@@ -73,12 +75,14 @@ def create_app(
         The application.
 
     Raises:
-        Invalid: The file cannot be read or has an unsupported key, or a duration is out of range.
+        Invalid: The file cannot be read or has an unsupported key, a duration is out of range, or
+            ``$LANGGRAPH_AES_KEY`` is set.
     """
     if not (ttl > 0 and run_timeout > 0):
         raise Invalid("ttl and run_timeout must be above 0 seconds")
     connect_local_clients(local := LocalApp())
     project = Project(pathlib.Path(config))
+    check_environment()
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
     backend = Backend(project, AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"), ttl, run_timeout)
     routes = [_Route(row.path, functools.partial(dispatch, backend, row), methods=[row.method]) for row in ROUTES]
@@ -100,18 +104,29 @@ async def _health(backend: Backend, _: Request) -> Response:
 @contextlib.asynccontextmanager
 async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
     asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(THREADS))
-    custom = backend.project.app
-    async with backend.hawser, custom.router.lifespan_context(custom) if custom else contextlib.nullcontext() as state:
+    log_notes(backend.project)
+    async with backend.hawser:
         await backend.records.set_retention()
-        async with background(_run_until_drained(backend, worker)) as running:
+        async with background(_run_until_drained(backend, worker)) as running, _project_lifespan(backend.project) as state:
+            backend.started.set()
+            backend.needs_worker.set()
             yield state
             backend.drain()
             await running
 
 
+@contextlib.asynccontextmanager
+async def _project_lifespan(project: Project) -> AsyncIterator[Any]:
+    """Run the lifespan of ``http.app``. Its clients act as the server, to which no handler applies."""
+    with acting_as(SERVER):
+        async with project.app.router.lifespan_context(project.app) if project.app else contextlib.nullcontext() as state:
+            yield state
+
+
 async def _run_until_drained(backend: Backend, worker: bool) -> None:
     try:
         if worker:
+            await backend.needs_worker.wait()
             backend.store.start_ttl_sweeper()
             async with background(sweep(backend)):
                 await work(backend)

@@ -19,7 +19,7 @@ from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
 from ._response import json_response
-from ._wire import IF_EXISTS, PAGE, SORTED, Fields, Json, checked, id_of, new_id, pick, plain, selection, timestamp, unsupported
+from ._wire import IF_EXISTS, PAGE, SORTED, Fields, Json, checked, exact, id_of, new_id, pick, selection, timestamp, unsupported
 
 POSITIVE = range(1, 2**31)
 CONFIG: Fields = {"configurable": dict, "metadata": dict, "tags": [str], "run_name": str}
@@ -74,7 +74,7 @@ def _with_version(call: Call, assistant: Json, value: Json, allowed: Filter) -> 
     history = assistant["versions"]
     if len(history) >= MAX_VERSIONS:
         raise HTTPException(409, f"the assistant has {MAX_VERSIONS} versions; create another assistant")
-    changed = {**assistant, **plain(pick(value, UPDATE)), "version": len(history) + 1}
+    changed = {**assistant, **exact(pick(value, UPDATE), "the assistant"), "version": len(history) + 1}
     changed["metadata"] = {**assistant["metadata"], **changed["metadata"]}
     changed["config"] = checked(changed["config"], CONFIG, within="config")
     if changed["graph_id"] not in call.backend.project.graphs:
@@ -172,8 +172,8 @@ async def count(call: Call) -> int:
 
 
 def _graph(call: Call, assistant: Json) -> contextlib.AbstractAsyncContextManager[Any]:
-    config = config_for(assistant["config"], call.caller.user, pick(assistant, ("graph_id", "assistant_id")))
-    return call.backend.graph(config, "assistants.read")
+    config = config_for(assistant["config"], call.caller, pick(assistant, ("graph_id", "assistant_id")))
+    return call.backend.graph(config, call.caller, "assistants.read")
 
 
 def _schemas(assistant: Json, graph: Any) -> Json:

@@ -6,9 +6,10 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
 import uuid
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,32 +19,12 @@ from starlette.requests import Request
 
 from ..._base.signatures import signature_of
 from ...errors import Invalid
-from ._wire import Json, is_equal, listed, plain
+from ._user import ChangedField, User, authenticated_user, permissions_of, stored_copy, user_for_handlers
+from ._wire import Json, exact, is_equal, listed
 from .compat import authenticator_of, handler_of, resources_of
 
 ARGUMENTS = ("request", "scope", "body", "path", "method", "path_params", "query_params", "headers", "authorization")
 IDS = ("thread_id", "run_id", "assistant_id", "cron_id")
-
-
-class User:
-    """An authenticated user, whose fields are both attributes and items. It is no Mapping, so events never contain it."""
-
-    def __init__(self, fields: Json) -> None:
-        self._fields = {"display_name": fields["identity"], "is_authenticated": True, "permissions": [], **fields}
-
-    def __getattr__(self, name: str) -> Any:
-        fields = self.__dict__.get("_fields", {})
-        if name in fields:
-            return fields[name]
-        if name in ("get", "keys", "items", "values"):
-            return getattr(fields, name)
-        raise AttributeError(name)
-
-    def __getitem__(self, name: str) -> Any:
-        return self._fields[name]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._fields)
 
 
 @dataclass(frozen=True)
@@ -52,18 +33,18 @@ class Filter:
 
     equal: Json = field(default_factory=dict)
     contained: Json = field(default_factory=dict)
+    also: Filter | None = None
+    """The filter of a second handler."""
 
     @classmethod
     def of(cls, result: object) -> Filter:
         """Parse the result of a handler. An unknown form denies the request."""
-        if result is False:
-            raise HTTPException(403, "the authorization handler has denied the request")
         found = cls()
         if result is None or result is True:
             return found
         if not isinstance(result, Mapping):
             raise HTTPException(500, "an authorization handler must return None, a bool or a filter")
-        for key, rule in plain(result).items():
+        for key, rule in exact(result, "the filter").items():
             for operator, value in (rule if isinstance(rule, dict) and rule else {"$eq": rule}).items():
                 if key.startswith("$") or operator not in ("$eq", "$contains"):
                     raise HTTPException(500, f"the authorization filter for {key!r} may use only $eq and $contains")
@@ -72,6 +53,8 @@ class Filter:
 
     def allows(self, record: Json) -> bool:
         """Report whether a record meets all conditions."""
+        if self.also and not self.also.allows(record):
+            return False
         metadata = record["metadata"]
         return all(key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()) and all(
             isinstance(metadata.get(key), list)
@@ -90,26 +73,70 @@ ANY = Filter()
 
 @dataclass(frozen=True)
 class Caller:
-    """The user of a request or a cron. Both fields are None in a project without ``auth``."""
+    """The user of a request, a run or a cron. ``auth`` and ``user`` are None if no handlers apply."""
 
     auth: Auth | None
-    user: Json | None = field(repr=False)
+    user: User | None = field(repr=False)
+    is_server: bool = False
+    """Whether the caller is the project's own code in its lifespan."""
+    record: Json | None = field(default=None, repr=False)
+    """The stored copy from which ``user`` was restored."""
 
-    async def authorize(self, permission: str, value: Json) -> Filter:
-        """Call the handler for "RESOURCE.ACTION", which may change ``value``, and return its filter."""
+    @classmethod
+    def of(cls, auth: Auth | None, record: Json) -> Caller:
+        """Return the caller that has created a run, or has last changed a cron."""
+        if copy := record["user"]:
+            return cls(auth, user_for_handlers(copy), record=copy)
+        return SERVER if record.get("is_by_server") else cls(auth, None)
+
+    @functools.cached_property
+    def stored_user(self) -> Json | None:
+        """The user as records contain it."""
+        return self.record or (stored_copy(self.user) if self.user else None)
+
+    def stored(self) -> Json:
+        """Return the fields of a record from which :meth:`of` restores the caller."""
+        return {"user": self.stored_user, "is_by_server": self.is_server}
+
+    async def ask(self, permission: str, value: Json) -> object:
+        """Call the handler for "RESOURCE.ACTION", which may change ``value``, and return its result. Raise 403 for a denial."""
         names: Any = permission.split(".")
         if not self.auth or not (handler := handler_of(self.auth, *names)):
-            return ANY
+            return None
         if not self.user:
-            raise HTTPException(403, "the cron has no user, because it was created before the project had auth; update it")
-        user: Any = User(self.user)
+            raise HTTPException(403, "the cron or run has no user, because it was created before the project had auth; update it")
+        user: Any = self.user
         value.update({key: uuid.UUID(value[key]) for key in IDS if isinstance(value.get(key), str)})
         try:
-            return Filter.of(await handler(ctx=Auth.types.AuthContext(user.permissions, user, *names), value=value))
+            result = await handler(ctx=Auth.types.AuthContext(permissions_of(user), user, *names), value=value)
         except Auth.exceptions.HTTPException as error:
             raise HTTPException(error.status_code, error.detail, error.headers) from None
         except AssertionError as error:
             raise HTTPException(403, str(error) or None) from None
+        except ChangedField as error:
+            raise HTTPException(500, f"in the handler for {permission}, {error}") from None
+        if result is False:
+            raise HTTPException(403, "the authorization handler has denied the request")
+        return result
+
+    async def authorize(self, permission: str, value: Json) -> Filter:
+        """Do what :meth:`ask` does, and return the handler's filter. The metadata in ``value`` then contains only JSON types."""
+        allowed = Filter.of(await self.ask(permission, value))
+        if self.auth and isinstance(value.get("metadata"), Mapping):
+            value["metadata"] = exact(value["metadata"], "the metadata")
+        return allowed
+
+    async def may_read(self, thread: Json) -> bool:
+        """Report whether a response may contain the state of a thread."""
+        try:
+            return (await self.authorize("threads.read", {"thread_id": thread["thread_id"]})).allows(thread)
+        except HTTPException as error:
+            if error.status_code >= 500:
+                raise
+            return False
+
+
+SERVER = Caller(None, None, is_server=True)
 
 
 def check_auth(auth: object) -> Auth:
@@ -134,19 +161,11 @@ async def authenticate(auth: Auth | None, request: Request, body: object) -> Cal
     arguments = {name: offered[name] for name in signature_of(function).parameters if name in offered}
     try:
         result = function(**arguments) if inspect.iscoroutinefunction(function) else await asyncio.to_thread(function, **arguments)
-        user = _fields_of(await result if inspect.isawaitable(result) else result)
+        user = authenticated_user(await result if inspect.isawaitable(result) else result)
     except Auth.exceptions.HTTPException as error:
         raise HTTPException(error.status_code, error.detail, error.headers) from None
     except AssertionError:
         raise HTTPException(401) from None
-    if not user.get("identity") or not user.get("is_authenticated", True):
+    if not user:
         raise HTTPException(401)
     return Caller(auth, user)
-
-
-def _fields_of(user: object) -> Json:
-    if isinstance(user, str):
-        return {"identity": user}
-    names = ("identity", "display_name", "is_authenticated", "permissions", *getattr(user, "__dict__", ()))
-    attributes = {name: getattr(user, name) for name in names if hasattr(user, name) and not name.startswith("_")}
-    return dict(plain(user if isinstance(user, Mapping) else attributes))

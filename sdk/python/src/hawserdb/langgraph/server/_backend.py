@@ -20,22 +20,24 @@ from starlette.requests import Request
 
 from ...aio import AsyncHawser
 from ..compat import PRIVATE_PREFIX
-from ._auth import Caller, Filter, User
+from ._auth import Caller, Filter
 from ._project import Project, factory_parameters
 from ._records import Records
 from ._saver import ServerSaver, ServerStore
+from ._user import user_for_graphs
+from ._user_store import UserStore
 from ._wire import Json, id_of
-from .compat import server_runtime
+from .compat import has_handlers, server_runtime
 
 # A client cannot set these keys. RemoteGraph forwards those of its own process, so they are dropped instead of refused.
 RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", "thread_tags")
 
 
-def config_for(given: Json, user: Json | None, ids: Json) -> Json:
+def config_for(given: Json, caller: Caller | None, ids: Json) -> Json:
     """Return a graph's config: a client's config with the server's ids and the user."""
     configurable = {key: value for key, value in given.get("configurable", {}).items() if not key.startswith(RESERVED)}
-    if user:
-        configurable["langgraph_auth_user"] = User(user)
+    if user := caller and caller.stored_user:
+        configurable["langgraph_auth_user"] = user_for_graphs(user)
         configurable["langgraph_auth_user_id"] = user["identity"]
         configurable["langgraph_auth_permissions"] = user.get("permissions", [])
     return {**given, "configurable": {**configurable, **ids}}
@@ -49,10 +51,24 @@ class Backend:
         self.records = Records(hawser)
         self.saver = ServerSaver(hawser.sync)
         self.store = ServerStore(hawser.sync, **project.store)
+        self.started = asyncio.Event()
+        """Set when the project's lifespan has started."""
+        self.needs_worker = asyncio.Event()
+        self._awaited: set[str] = set()  # the threads for which the project's lifespan waits
         self.draining = asyncio.Event()
         self.drained = asyncio.Event()
         """Set when the worker has stopped. The readers of streams then reconnect to another process."""
         self._controls: set[RunControl] = set()
+
+    def await_thread(self, thread_id: str) -> None:
+        """Record that a request waits for a thread. Before the start, that request comes from the project's lifespan."""
+        if not self.started.is_set():
+            self._awaited.add(thread_id)
+            self.needs_worker.set()
+
+    def may_execute(self, thread_id: str) -> bool:
+        """Report whether a run may begin. Other runs than the lifespan's own may need the resources that it opens."""
+        return self.started.is_set() or thread_id in self._awaited
 
     def drain(self) -> None:
         """Take no further runs, and stop each run after its current step."""
@@ -72,15 +88,16 @@ class Backend:
             self._controls.remove(control)
 
     @contextlib.asynccontextmanager
-    async def graph(self, config: Json, purpose: str, context: object = None) -> AsyncIterator[Any]:
-        """Yield the graph that a config names, with the server's saver and store."""
+    async def graph(self, config: Json, caller: Caller, purpose: str, context: object = None) -> AsyncIterator[Any]:
+        """Yield the graph that a config names, with the server's saver and the caller's view of the store."""
         name, user = config["configurable"]["graph_id"], config["configurable"].get("langgraph_auth_user")
         if name not in self.project.graphs:
             raise HTTPException(404, f"graph {name!r} is not in langgraph.json")
         graph = self.project.graphs[name]
+        store = UserStore(self.store, caller) if caller.auth and has_handlers(caller.auth) else self.store
         async with contextlib.AsyncExitStack() as stack:
             if not isinstance(graph, Pregel):
-                offered = {"config": config, "runtime": server_runtime(purpose, user, self.store, context)}
+                offered = {"config": config, "runtime": server_runtime(purpose, user, store, context)}
                 graph = graph(**{parameter: offered[kind] for parameter, kind in factory_parameters(graph).items()})
                 if inspect.isawaitable(graph):
                     graph = await graph
@@ -90,7 +107,7 @@ class Backend:
                     graph = stack.enter_context(graph)
                 if isinstance(graph, StateGraph):
                     graph = graph.compile()
-            yield graph.copy({"checkpointer": self.saver, "store": self.store})
+            yield graph.copy({"checkpointer": self.saver, "store": store})
 
 
 @dataclass

@@ -20,7 +20,7 @@ from ._admission import REPEATABLE, Admission
 from ._auth import Caller, Filter
 from ._backend import Backend, Call
 from ._records import log, retried
-from ._wire import SORTED, Fields, Json, checked, id_of, new_id, pick, plain, seconds_of, selection, timestamp
+from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, seconds_of, selection, timestamp
 
 OWN: Fields = {"schedule": str, "timezone": str, "end_time": str, "enabled": bool, "on_run_completed": {"delete", "keep"}}
 FIELDS: Fields = {**REPEATABLE, **OWN}
@@ -48,6 +48,10 @@ def _due(cron: Json) -> float:
     return seconds_of(cron["next_run_date"]) if cron.get("next_run_date") else 0
 
 
+def _user_id(caller: Caller) -> object:
+    return caller.stored_user and caller.stored_user["identity"]
+
+
 def _value(call: Call, **ids: object) -> Json:
     """Return the argument of an authorization handler, which may change the metadata in either of its two places."""
     payload = {"metadata": {}, **pick(call.options, REPEATABLE)}
@@ -55,16 +59,16 @@ def _value(call: Call, **ids: object) -> Json:
 
 
 async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed: Filter) -> Json:
-    user = call.caller.user
-    metadata = plain({**cron["metadata"], **value["payload"].get("metadata", {}), **value["metadata"]})
-    payload = {**cron["payload"], **plain(value["payload"]), "metadata": metadata}
+    given = exact(value["payload"], "the cron")
+    metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
+    payload = {**cron["payload"], **given, "metadata": metadata}
     checked(payload.get("config", {}), _assistants.CONFIG, within="config")
     cron |= {
         **pick(call.options, OWN),
         "metadata": metadata,
         "payload": payload,
-        "user": user,
-        "user_id": user and user["identity"],
+        "user_id": _user_id(call.caller),
+        **call.caller.stored(),
     }
     cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))["assistant_id"]
     cron["next_run_date"] = _next_date(cron)
@@ -78,7 +82,7 @@ async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed:
 async def create(call: Call) -> Json:
     """Create a cron, for one thread or with a new thread for each run."""
     key, thread_id = new_id(), call.id("thread_id") if call.request.path_params else None
-    value = _value(call, cron_id=key, thread_id=thread_id, user_id=call.caller.user and call.caller.user["identity"])
+    value = _value(call, cron_id=key, thread_id=thread_id, user_id=_user_id(call.caller))
     allowed = await call.authorize(value)
     if thread_id:
         await call.records.get("threads", thread_id, await call.caller.authorize("threads.read", {"thread_id": thread_id}))
@@ -142,7 +146,7 @@ async def sweep(backend: Backend, cron_id: str) -> float:
             "on_completion": cron["on_run_completed"],
         }
         try:
-            await Admission(backend, Caller(backend.project.auth, cron["user"]), cron["thread_id"], options, run_id).admit()
+            await Admission(backend, Caller.of(backend.project.auth, cron), cron["thread_id"], options, run_id).admit()
         except HTTPException as error:
             log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)
         cron["next_run_date"] = _next_date(cron)

@@ -12,9 +12,9 @@ from starlette.responses import Response
 from starlette.types import Message, Receive, Scope, Send
 
 from ...errors import Busy, Conflict, HawserError, Invalid, NotFound, TooLarge, VersionGone
-from ._auth import Caller, User, authenticate
+from ._auth import Caller, authenticate
 from ._backend import Backend, Call
-from ._local import CALLER
+from ._local import CALLER, acting_as
 from ._records import log
 from ._response import error_response, json_response
 from ._routes import Row
@@ -71,7 +71,8 @@ async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send:
     async def receive_again() -> Message:
         return unread.pop() if unread else await receive()
 
-    await backend.project.app({**scope, "user": caller.user and User(caller.user)}, receive_again, send)
+    with acting_as(caller):
+        await backend.project.app({**scope, "user": caller.user}, receive_again, send)
 
 
 async def on_error(request: Request, error: Exception) -> Response:

@@ -43,8 +43,8 @@ async def final_values(call: Call, thread: Json, outcome: Json) -> Any:
     """Return the state at the end of a run, or the thread's newest state if that checkpoint is gone."""
     if checkpoint_id := outcome.get("checkpoint_id"):
         with contextlib.suppress(HTTPException):
-            return (await snapshot(call.backend, thread, call.caller.user, {"checkpoint_id": checkpoint_id})).values
-    return (await snapshot(call.backend, thread, call.caller.user)).values
+            return (await snapshot(call.backend, thread, call.caller, {"checkpoint_id": checkpoint_id})).values
+    return (await snapshot(call.backend, thread, call.caller)).values
 
 
 def with_interrupts(values: Any, outcome: Json) -> Any:
@@ -63,6 +63,7 @@ class Feed:
         self._only = ""  # the only run to follow
         self._current = ""  # the run whose end is outstanding
         self._seq = 0
+        call.backend.await_thread(thread["thread_id"])
 
     def of_run(self, run: Json) -> AsyncGenerator[list[Event]]:
         """Follow a run from its start to its end."""

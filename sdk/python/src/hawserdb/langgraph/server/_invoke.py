@@ -24,11 +24,11 @@ from ._thread_parts import thread_parts
 from ._wire import Json, listed, pick
 
 
-async def invoke(backend: Backend, run: Json, events: EventWriter, *, continues: bool) -> bool:
+async def invoke(backend: Backend, run: Json, caller: Caller, events: EventWriter, *, continues: bool) -> bool:
     """Run the graph, and report whether it may have paused. ``continues`` means that the thread has stored the run's input."""
     request, control = run["request"], RunControl()
     ids = pick(run, ("thread_id", "run_id", "assistant_id", "graph_id"))
-    config = config_for(request["config"], run["user"], {**ids, **(CONTINUE if continues else request["checkpoint"])})
+    config = config_for(request["config"], caller, {**ids, **(CONTINUE if continues else request["checkpoint"])})
     config["metadata"] = {**config.get("metadata", {}), **run["metadata"], **ids}
     if not continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
@@ -36,9 +36,9 @@ async def invoke(backend: Backend, run: Json, events: EventWriter, *, continues:
     arguments["durability"] = "sync" if request.get("checkpoint_during", True) else "exit"
     arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
     may_have_paused = arguments["input"] is None or bool(request["command"])
-    run_caller.set(Caller(backend.project.auth, run["user"]))
+    run_caller.set(caller)
     with backend.controlling(control):
-        async with backend.graph(config, "threads.create_run", request["context"] or None) as graph:
+        async with backend.graph(config, caller, "threads.create_run", request["context"] or None) as graph:
             arguments["context"] = request["context"] or _default_context(graph.context_schema, request["config"])
             parts = run_parts(graph, arguments, request) if run["protocol"] == "run" else thread_parts(graph, arguments)
             async with contextlib.aclosing(parts):

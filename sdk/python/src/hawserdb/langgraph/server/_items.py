@@ -14,6 +14,7 @@ from starlette.responses import Response
 from ._auth import ANY
 from ._backend import Call
 from ._response import json_response
+from ._user_store import NO_FILTER, namespace_in
 from ._wire import PAGE, Fields, Json, pick
 
 DELETE: Fields = {"namespace": [str], "key": str}
@@ -28,9 +29,9 @@ async def _authorized(call: Call, namespace: list[str], **defaults: object) -> A
     """Yield the namespace and the options as the handler has left them."""
     value = {**defaults, **call.options, "namespace": tuple(namespace)}
     if await call.authorize(value) != ANY:
-        raise HTTPException(403, "items have no metadata for a filter; add an @auth.on.store handler that checks the namespace")
+        raise HTTPException(403, NO_FILTER)
     try:
-        yield tuple(value["namespace"] or ()), value
+        yield namespace_in(value), value
     except ValueError as error:
         raise HTTPException(422, str(error)) from None
 

@@ -1,22 +1,43 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Serves the clients that a graph creates without a URL. They act as the user of the graph's run."""
+"""Serves the clients that a project creates without a URL. They act as the user of the current run or request."""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Iterator
 
+from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ._auth import Caller
 
-CALLER = "hawserdb.caller"  # the key in the scope of a local request; its value is None outside of a run
+CALLER = "hawserdb.caller"  # the key in the scope of a local request; the value None means that it must be authenticated
+DEFAULT_KEYS = ("LANGGRAPH_API_KEY", "LANGSMITH_API_KEY", "LANGCHAIN_API_KEY")  # every client sends the first one that is set
 run_caller = contextvars.ContextVar[Caller | None]("run_caller", default=None)
 check_run = contextvars.ContextVar[Callable[[], None]]("check_run", default=lambda: None)
 """Raises OwnershipLost in the code of a graph whose attempt was cancelled or has lost its claims."""
+_app_caller = contextvars.ContextVar[Caller | None]("app_caller", default=None)
+
+
+@contextlib.contextmanager
+def acting_as(caller: Caller) -> Iterator[None]:
+    """Set the caller for the code of ``http.app`` in a block, and for the tasks that the block starts."""
+    token = _app_caller.set(caller)
+    try:
+        yield
+    finally:
+        _app_caller.reset(token)
+
+
+def _has_credentials(headers: Headers) -> bool:
+    """Report whether the project has given credentials to a client."""
+    defaults = {os.environ.get(name, "").strip().strip("\"'") for name in DEFAULT_KEYS}
+    return "authorization" in headers or "cookie" in headers or headers.get("x-api-key", "") not in {"", *defaults}
 
 
 class LocalApp:
@@ -27,5 +48,6 @@ class LocalApp:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve a request in an empty context, because LangGraph would otherwise use the config of the calling node."""
         check_run.get()()
-        serving = self.app({**scope, "root_path": "", CALLER: run_caller.get()}, receive, send)
+        caller = run_caller.get() or (None if _has_credentials(Headers(scope=scope)) else _app_caller.get())
+        serving = self.app({**scope, "root_path": "", CALLER: caller}, receive, send)
         await contextvars.Context().run(asyncio.ensure_future, serving)

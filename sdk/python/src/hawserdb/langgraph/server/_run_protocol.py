@@ -34,9 +34,9 @@ def _path(run: Json) -> str:
     return f"/threads/{run['thread_id']}/runs/{run['run_id']}"
 
 
-async def _admit(call: Call) -> Admitted:
+async def _admit(call: Call, *, reads: bool = True) -> Admitted:
     thread_id = call.id("thread_id") if call.request.path_params else None
-    return await Admission(call.backend, call.caller, thread_id, call.options).admit()
+    return await Admission(call.backend, call.caller, thread_id, call.options).admit(reads=reads)
 
 
 async def _join(call: Call) -> Admitted:
@@ -104,7 +104,7 @@ async def _result(call: Call, found: Admitted, *, with_values: bool = True) -> A
 
 async def create(call: Call) -> Response:
     """Start a run in the background."""
-    found = await _admit(call)
+    found = await _admit(call, reads=False)
     return json_response(_runs.view(found.run, found.thread), {"Content-Location": _path(found.run)})
 
 
@@ -166,7 +166,7 @@ async def join_thread(call: Call) -> Response:
         frames = [(event.seq, _frame(event))] if "run_modes" in modes else []
         if event.mode == END and "state_update" in modes and event.seq + 1 > since:
             _, current = await call.records.get("threads", thread["thread_id"], allowed)
-            state = _state.view(await _state.snapshot(call.backend, current, call.caller.user))
+            state = _state.view(await _state.snapshot(call.backend, current, call.caller))
             frames.append((event.seq + 1, frame("state_update", encode(state).decode(), event.seq + 1)))
         if event.mode in (START, END) and {"run_modes", "lifecycle"}.intersection(modes):
             seq, fields = (event.seq + 2, {"status": "run_done"}) if event.mode == END else (event.seq, json.loads(event.text))

@@ -13,7 +13,7 @@ from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
 from ...errors import HawserError
-from ._auth import Filter
+from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
 from ._wire import PAGE, Fields, Json, checked, pick, selection
@@ -33,22 +33,23 @@ def checkpoint_in(options: Json) -> Json:
     return {key: value for key, value in given.items() if value and key != "thread_id"}
 
 
-def _config(backend: Backend, thread: Json, user: Json | None, checkpoint: Json) -> Json | None:
+def _config(backend: Backend, thread: Json, caller: Caller, checkpoint: Json) -> Json | None:
     """Return the config of a thread, or None if the thread has no graph yet."""
     graph_id = thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
     if "graph_id" not in thread and graph_id not in backend.project.graphs:
         return None
     ids = {"checkpoint_ns": "", **checkpoint, "thread_id": thread["thread_id"], "graph_id": graph_id}
-    return config_for(thread["config"], user, ids)
+    ids |= pick(thread, ["assistant_id"])
+    return config_for(thread["config"], caller, ids)
 
 
 async def snapshot(
-    backend: Backend, thread: Json, user: Json | None, checkpoint: Json | None = None, *, subgraphs: bool = False
+    backend: Backend, thread: Json, caller: Caller, checkpoint: Json | None = None, *, subgraphs: bool = False
 ) -> StateSnapshot:
     """Return the state of a thread, by default its newest state."""
     state = StateSnapshot({}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ())
-    if config := _config(backend, thread, user, checkpoint or {}):
-        async with backend.graph(config, "threads.read") as graph:
+    if config := _config(backend, thread, caller, checkpoint or {}):
+        async with backend.graph(config, caller, "threads.read") as graph:
             state = await _state_of(graph, config, subgraphs)
     if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
         raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
@@ -110,7 +111,7 @@ async def read(call: Call) -> Json:
     """Return one state of a thread."""
     thread, _ = await call.thread()
     checkpoint = checkpoint_in({**call.options, **call.request.path_params})
-    state = await snapshot(call.backend, thread, call.caller.user, checkpoint, subgraphs=call.options.get("subgraphs", False))
+    state = await snapshot(call.backend, thread, call.caller, checkpoint, subgraphs=call.options.get("subgraphs", False))
     return pick(view(state), selection(call.options, SHOWN))
 
 
@@ -121,9 +122,9 @@ async def history(call: Call) -> list[Json]:
     if before := options.get("before"):
         given = {"checkpoint_id": before} if isinstance(before, str) else before.get("configurable", before)
         before = {"configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")}
-    if not (config := _config(call.backend, thread, call.caller.user, checkpoint_in(options))):
+    if not (config := _config(call.backend, thread, call.caller, checkpoint_in(options))):
         return []
-    async with call.backend.graph(config, "threads.read") as graph:
+    async with call.backend.graph(config, call.caller, "threads.read") as graph:
         states = graph.aget_state_history(config, filter=options.get("metadata"), before=before, limit=options.get("limit", 10))
         return [pick(view(state), names) async for state in states]
 
@@ -145,21 +146,22 @@ async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIt
 async def update(call: Call) -> Json:
     """Save a checkpoint with changed values."""
     thread, allowed = await call.thread()
-    backend, options, user = call.backend, call.options, call.caller.user
-    if not (config := _config(backend, thread, user, checkpoint_in(options))):
+    backend, options, caller = call.backend, call.options, call.caller
+    if not (config := _config(backend, thread, caller, checkpoint_in(options))):
         raise HTTPException(409, "the thread has no graph yet; start a run, or set graph_id in the thread's metadata")
 
     async def set_status() -> None:
         agent, current = await call.records.get("threads", thread["thread_id"])
         if not current["open"]:
-            await call.records.save(agent, {**current, "status": status_of(await snapshot(backend, current, user))})
+            await call.records.save(agent, {**current, "status": status_of(await snapshot(backend, current, caller))})
 
-    async with own_idle(backend, thread["thread_id"], allowed), backend.graph(config, "threads.update") as graph:
+    async with own_idle(backend, thread["thread_id"], allowed), backend.graph(config, caller, "threads.update") as graph:
         try:
             saved = checkpoint_of(await graph.aupdate_state(config, options.get("values"), options.get("as_node")))
         except HawserError:
             raise
         except Exception as error:  # reducers raise errors of any type
-            raise HTTPException(422, f"the graph rejects the update: {error}") from None
+            reason = error if await caller.may_read(thread) else type(error).__name__  # the message can quote the state
+            raise HTTPException(422, f"the graph rejects the update: {reason}") from None
         await retried(set_status)
     return {"checkpoint": saved, "configurable": saved}

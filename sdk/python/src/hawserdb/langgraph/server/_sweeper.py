@@ -26,6 +26,7 @@ async def sweep(backend: Backend) -> None:
         timers = backend.hawser.sync.agents(f"{PREFIX}/{DUE}", tags=[DUE], limit=BATCH)
         return [each.name for each in timers if each.version and (each.version.order or 0) > due_order(time.time())]
 
+    await backend.started.wait()
     while True:
         try:
             names = await asyncio.to_thread(due_names)

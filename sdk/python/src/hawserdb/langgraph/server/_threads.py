@@ -30,13 +30,14 @@ MAX_IDS = 1000
 RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
 
 
-async def _view(call: Call, thread: Json, *, is_listed: bool = False) -> Json:
+async def _view(call: Call, thread: Json, *, is_listed: bool = False, is_readable: bool = False) -> Json:
+    """Return a thread as clients see it. Its state needs the right to read it, which ``is_readable`` confirms."""
     names = selection(call.options, SHOWN)
     thread = {**thread, "values": None, "interrupts": {}}
     is_removed = "graph_id" in thread and thread["graph_id"] not in call.backend.project.graphs
-    if ("values" in names or "interrupts" in names) and not is_removed:
+    if ("values" in names or "interrupts" in names) and not is_removed and (is_readable or await call.caller.may_read(thread)):
         try:
-            state = await snapshot(call.backend, thread, call.caller.user)
+            state = await snapshot(call.backend, thread, call.caller)
         except Exception as error:  # one thread whose graph factory fails must not hide the others
             if not is_listed or isinstance(error, HawserError):
                 raise
@@ -70,7 +71,7 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
     has_checkpoints = "thread_id" in options and await backend.saver.aget_tuple({"configurable": {"thread_id": thread_id}})
     if not (has_checkpoints and caller.auth):  # checkpoints without a record have no known owner
         if has_checkpoints:
-            thread["status"] = status_of(await snapshot(backend, thread, None))
+            thread["status"] = status_of(await snapshot(backend, thread, caller))
         if "thread_id" not in options or not (await records.find("threads", thread_id))[1]:
             if thread["status"] == "interrupted" and has_checkpoints:
                 async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
@@ -100,14 +101,14 @@ async def _save_new(backend: Backend, thread: Json) -> None:
 async def create(call: Call) -> Json:
     """Create a thread."""
     thread = await add(call.backend, call.caller, call.options)
-    if "is_new" not in thread and not (await call.caller.authorize("threads.read", pick(thread, ["thread_id"]))).allows(thread):
+    if "is_new" not in thread and not await call.caller.may_read(thread):
         raise HTTPException(409, f"thread {thread['thread_id']} already exists")
-    return await _view(call, thread)
+    return await _view(call, thread, is_readable=True)  # a new thread has no state of another user
 
 
 async def read(call: Call) -> Json:
     """Return a thread."""
-    return await _view(call, (await call.thread())[0])
+    return await _view(call, (await call.thread())[0], is_readable=True)
 
 
 async def update(call: Call) -> Json | None:
@@ -153,7 +154,7 @@ async def copy(call: Call) -> Json:
     async with own_idle(call.backend, source["thread_id"], allowed):
         fields = {
             **pick(source, ("graph_id", "assistant_id", "config", "answered")),
-            "status": status_of(await snapshot(call.backend, source, call.caller.user)),
+            "status": status_of(await snapshot(call.backend, source, call.caller)),
         }
         target = (await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), is_deleted=True, **fields))["thread_id"]
         async with call.records.agent("work", target).claim(ttl=call.backend.ttl, timeout=OWN_TIMEOUT) as own:  # blocks _remove

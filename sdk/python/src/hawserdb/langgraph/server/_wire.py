@@ -9,6 +9,7 @@ import base64
 import dataclasses
 import datetime
 import decimal
+import enum
 import json
 import pathlib
 import uuid
@@ -153,7 +154,26 @@ def plain(value: object) -> Any:
     return json.loads(encode(value))
 
 
+def exact(fields: Mapping[str, Any], name: str) -> Json:
+    """Return the JSON form of fields that a handler has set. Raise 500 for a value that would become null."""
+    found = {}
+    for key, value in fields.items():
+        try:
+            found[str(key)] = json.loads(json.dumps(value, default=_json_form, allow_nan=False))
+        except (TypeError, ValueError):
+            raise HTTPException(500, f"{key!r} in {name} has no JSON form; convert it to a string in the handler") from None
+    return found
+
+
 def _convert(value: Any) -> object:
+    try:
+        return _json_form(value)
+    except TypeError:
+        return None
+
+
+def _json_form(value: Any) -> object:
+    """Convert an object that JSON lacks, or raise TypeError."""
     if isinstance(value, BaseModel):  # model_dump is slow, and each "values" event contains all messages
         return {**vars(value), **(value.model_extra or {})} if type(value) in MESSAGES else value.model_dump()
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -173,4 +193,8 @@ def _convert(value: Any) -> object:
         return list(value)
     if isinstance(value, (datetime.date, datetime.time)):
         return value.isoformat()
-    return str(value) if isinstance(value, (decimal.Decimal, uuid.UUID, pathlib.PurePath, datetime.timedelta)) else None
+    if isinstance(value, (decimal.Decimal, uuid.UUID, pathlib.PurePath, datetime.timedelta)):
+        return str(value)
+    if isinstance(value, enum.Enum):
+        return value.value
+    raise TypeError(f"{type(value).__name__} has no JSON form")

@@ -18,6 +18,7 @@ from langgraph.errors import GraphDrained
 from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
 from ...errors import Fenced, HawserError, OwnershipLost
 from . import _runs
+from ._auth import Caller
 from ._backend import Backend
 from ._crashes import MAX_CRASHES, Excuses, count_crashes, count_failure, crash_message
 from ._events import END, START, EventWriter, Part
@@ -33,7 +34,7 @@ MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answere
 MAX_MESSAGE = 4000  # characters of an error
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
-LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is busy with the last attempt of another run
+LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is starting, or is busy with a last attempt
 
 
 async def work(backend: Backend) -> None:
@@ -64,6 +65,7 @@ class Attempt:
     _thread: Json
     _run_agent: AsyncAgent
     _run: Json
+    _caller: Caller
     _own: AsyncOwned
 
     def __init__(self, backend: Backend, turn: AsyncServeTurn[Json], excuses: Excuses) -> None:
@@ -88,7 +90,9 @@ class Attempt:
         entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, _delay(entry)), default=None)
         if entry and not _delay(entry) and not self._backend.draining.is_set():
             self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
-            if (is_last := await self._is_last(entry)) and last_attempt.locked():
+            self._caller = Caller.of(self._backend.project.auth, self._run)
+            is_last = await self._is_last(entry)
+            if (is_last and last_attempt.locked()) or not self._backend.may_execute(self._thread_id):
                 self._turn.sleep_for(LAST_DELAY)
                 return
             async with (
@@ -158,7 +162,7 @@ class Attempt:
         check_run.set(lambda: None if self._has_returned else self._check())  # a graph may leave tasks that update its memory
         timeout = self._backend.run_timeout
         async with (
-            background(invoke(self._backend, self._run, events, continues=self._continues)) as graph,
+            background(invoke(self._backend, self._run, self._caller, events, continues=self._continues)) as graph,
             background(self._await_cancellation()) as cancellation,
         ):
             done, _ = await asyncio.wait([graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -170,7 +174,7 @@ class Attempt:
         try:
             self._is_idle = not graph.result()
             may_be_drained = not self._is_idle and self._backend.draining.is_set()  # LangGraph reports a question instead
-            if may_be_drained and has_drained_task(await snapshot(self._backend, self._thread, self._run["user"])):
+            if may_be_drained and has_drained_task(await snapshot(self._backend, self._thread, self._caller)):
                 return None
             self._has_returned = True
         except GraphDrained:
@@ -213,7 +217,7 @@ class Attempt:
     async def _inspect(self, outcome: Json) -> None:
         """Read the state, to set the thread's status and the questions of the outcome."""
         try:
-            state = await snapshot(self._backend, self._thread, self._run["user"])
+            state = await snapshot(self._backend, self._thread, self._caller)
         except Exception as error:  # a graph factory that keeps failing must not keep the run open
             if isinstance(error, HawserError) and error.retry != "never":
                 raise

@@ -56,6 +56,16 @@ def handler_of(auth: Auth, resource: str, action: str) -> Any:
     return next((handlers[-1] for handlers in (*candidates, auth._global_handlers) if handlers), None)
 
 
+def is_general(auth: Auth, handler: object) -> bool:
+    """Report whether a handler is the function of a bare ``@auth.on``."""
+    return handler in auth._global_handlers
+
+
+def has_handlers(auth: Auth) -> bool:
+    """Report whether the project has any function of ``@auth.on``."""
+    return bool(auth._handlers or auth._global_handlers)
+
+
 def resources_of(auth: Auth) -> set[str]:
     """Return the resources that have handlers."""
     return {resource for resource, _ in auth._handlers}
