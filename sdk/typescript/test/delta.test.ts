@@ -2,11 +2,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from "node:assert/strict";
-import { createHash, randomBytes } from "node:crypto";
+import { createHash } from "node:crypto";
 import { after, before, test } from "node:test";
 import { deltaType, difference } from "../src/codec/delta.js";
 import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { Random } from "./random.js";
 import { relayTo } from "./relay.js";
 
 let hawser: Server;
@@ -27,7 +28,8 @@ async function save(name: string, base: Uint8Array, state: Uint8Array, delta: Ui
   assert.deepEqual((await agent.read()).data, new Uint8Array(state));
 }
 
-const messages = Array.from({ length: 200 }, (_, n) => ({ n, text: randomBytes(100).toString("hex") }));
+const random = new Random();
+const messages = Array.from({ length: 200 }, (_, n) => ({ n, text: random.hex(100) }));
 const state = (changes: object) => bytes(JSON.stringify({ step: 1, messages, mood: "calm", ...changes }));
 
 test("a node makes the state of a delta", async () => {
@@ -49,14 +51,13 @@ test("a node makes the state of a delta", async () => {
 });
 
 test("a node makes the state of any delta", async () => {
-  const below = (most: number) => Math.floor(Math.random() * most);
   let found = 0;
   for (let round = 0; round < 40; round++) {
-    const pieces = () => ["ab", "abc", randomBytes(20).toString("hex")][below(3)] as string;
-    const base = Array.from({ length: 20 }, () => pieces().repeat(below(30))).join("");
-    const cuts = Array.from({ length: 2 * (1 + below(5)) }, () => below(base.length + 1)).sort((a, b) => a - b);
+    const pieces = () => random.choose(["ab", "abc", random.hex(20)]);
+    const base = Array.from({ length: 20 }, () => pieces().repeat(random.below(30))).join("");
+    const cuts = Array.from({ length: 2 * (1 + random.below(5)) }, () => random.below(base.length + 1)).sort((a, b) => a - b);
     const kept = [0, ...cuts].flatMap((cut, i, all) => (i % 2 === 0 ? [base.slice(cut, all[i + 1] ?? base.length)] : []));
-    const next = kept.join(randomBytes(below(25)).toString("hex"));
+    const next = kept.join(random.hex(random.below(25)));
     const delta = difference(bytes(base), bytes(next));
     if (!delta) continue;
     found++;
@@ -72,7 +73,7 @@ test("a save sends another machine what differs", async () => {
   const client = new Hawser({ url: relay.url });
   assert.ok(!client.sendsDeltas); // deltas are off by default for a local node
   client.sendsDeltas = true;
-  const log = [randomBytes(50_000).toString("hex")];
+  const log = [random.hex(50_000)];
   await client.agent("far").save({ log });
   const agent = client.agent("far");
   await agent.load();

@@ -9,12 +9,13 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { Random } from "./random.js";
 
 const agents = Number(process.env.HAWSER_KILLS || 4);
 const together = 8; // the number of agents that share one cluster
 const program = fileURLToPath(new URL("../examples/researcher.js", import.meta.url));
 const topics = ["ropes", "knots", "anchors", "chains"];
-const chance = (below: number) => Math.floor(Math.random() * below);
+const random = new Random();
 
 /** Runs the example, and calls `onLine` with each line of its output. */
 function run(url: string, namespace: string, onLine: (line: string) => void) {
@@ -27,10 +28,11 @@ function run(url: string, namespace: string, onLine: (line: string) => void) {
 /** Kills the example at a random time, lets another process finish, and returns the counts. */
 async function survive(hawser: Server, namespace: string, onLine: () => void): Promise<{ killed: number; repeated: number }> {
   const lines: string[] = [];
-  const moment = 1 + chance(2 * topics.length - 1); // the output line after which the process is killed; never the line of the last search
+  const moment = 1 + random.below(2 * topics.length - 1); // the output line after which the process is killed; never the line of the last search
+  const delay = random.below(30);
   const first = run(hawser.url, namespace, (line) => {
     onLine();
-    if (lines.push(line) === moment) setTimeout(() => first.started.kill("SIGKILL"), chance(30));
+    if (lines.push(line) === moment) setTimeout(() => first.started.kill("SIGKILL"), delay);
   });
   const [, signal] = await first.exit; // there is no signal if the process finished before it was killed
   const second = run(hawser.url, namespace, (line) => {
@@ -68,7 +70,7 @@ test("the example survives kill -9 while the leader dies; HAWSER_KILLS says how 
   for (let rest = agents; rest > 0; rest -= together) {
     const hawser = await startServer({ nodes: 3 });
     const count = Math.min(rest, together);
-    let left = 1 + chance(count * topics.length); // the number of output lines after which the leader is killed
+    let left = 1 + random.below(count * topics.length); // the number of output lines after which the leader is killed
     let death: Promise<void> | undefined;
     const onLine = () => {
       if (--left === 0) death = hawser.killLeader();

@@ -4,7 +4,7 @@
 // The cache of a handle must never change what is saved, or what a step of a run receives.
 
 import assert from "node:assert/strict";
-import { createHash, randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import { after, before, type TestContext, test } from "node:test";
 import { apply, deltaType } from "../src/codec/delta.js";
 import { limits } from "../src/codec/layout.js";
@@ -12,6 +12,7 @@ import { cacheLimits, SaveCache } from "../src/codec/save-cache.js";
 import { decode, encode } from "../src/codec/state.js";
 import { done, Hawser } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
+import { Random } from "./random.js";
 import { relayTo } from "./relay.js";
 
 let hawser: Server;
@@ -46,22 +47,7 @@ function objectsOf(value: unknown): object[] {
 }
 
 /** Generates states and changes from a seed. */
-class Mutator {
-  #state: number;
-
-  constructor(seed: number) {
-    this.#state = seed >>> 0;
-  }
-
-  below(limit: number): number {
-    this.#state = (Math.imul(this.#state, 1664525) + 1013904223) >>> 0;
-    return Math.floor((this.#state / 2 ** 32) * limit);
-  }
-
-  choose<T>(options: readonly T[]): T {
-    return options[this.below(options.length)] as T;
-  }
-
+class Mutator extends Random {
   key(): string {
     return this.choose([`k${this.below(30)}`, `k${this.below(30)}`, `${this.below(9)}`, "é"]);
   }
@@ -124,9 +110,7 @@ for (const isRun of [false, true]) {
   test(`random changes give the same results as without a cache, ${isRun ? "in a run" : "in saves"}`, async (t) => {
     override(t, limits, { minSize: 60, blockSize: 250, firstItems: 2, maxFields: 8 });
     override(t, cacheLimits, { hashChunk: 16 });
-    const seed = Number(process.env.TEST_SEED || randomInt(2 ** 32));
-    t.diagnostic(`TEST_SEED=${seed} repeats this test`);
-    const random = new Mutator(seed);
+    const random = new Mutator();
     let deltas = 0;
     for (let history = 0; history < 25; history++) {
       const cache = new SaveCache();
