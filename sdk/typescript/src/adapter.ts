@@ -29,6 +29,8 @@ export {
   textOfId,
   textOfSegment,
 } from "./adapters/shared.js";
+export { discardChunks, effectStatus, setLabels } from "./adapters/turns.js";
 export { invalid } from "./base/errors.js";
 export { scrub } from "./base/scrub.js";
-export { isTransient } from "./base/transient.js";
+export { isTimeout, isTransient } from "./base/transient.js";
+export { sleep } from "./tasks/waits.js";

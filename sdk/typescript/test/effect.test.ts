@@ -129,3 +129,16 @@ test("calls of one client wait for each other", async () => {
   const pay = () => hawser.agent("eager").effect("pay", () => ++calls, retry);
   assert.deepEqual(await Promise.all([pay(), pay(), pay()]), [1, 1, 1]);
 });
+
+test("a result that is not JSON, or is nothing, can be read", async () => {
+  const agent = hawser.agent("foreign");
+  await agent.save(0);
+  for (const [id, result] of Object.entries({ text: "receipt 1\n", bytes: new Uint8Array([0xff, 0]), none: undefined })) {
+    const request = { query: { id }, headers: { "Idempotency-Key": "1".repeat(32) } };
+    await hawser.call("POST", "effects/foreign", request);
+    await hawser.call("PUT", "effects/foreign", { ...request, body: result ?? "" });
+    assert.deepEqual(await agent.effect(id, never), result);
+  }
+  assert.equal(await agent.effect("toJSON", () => ({ toJSON() {} })), undefined);
+  assert.equal(await other.agent("foreign").effect("toJSON", never), undefined);
+});

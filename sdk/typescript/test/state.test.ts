@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
 import { decode, encode } from "../src/codec/state.js";
 
 const again = (state: unknown) => {
@@ -43,4 +44,9 @@ test("what would come back changed is refused by its path", () => {
   ] as const) {
     assert.throws(() => encode(value), { code: "invalid", message });
   }
+});
+
+test("a very long string can be read beside a large integer", () => {
+  const state = ["x".repeat(20_000_000), '\\"12345678901234567890\\', 2n ** 70n];
+  assert.ok(isDeepStrictEqual(again(state), state));
 });

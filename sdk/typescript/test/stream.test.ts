@@ -219,6 +219,32 @@ test("serve commits each answer, and resets a step that throws", async () => {
   assert.deepEqual(events, ["a", "<reset>", "a", "<commit>", "b", "<commit>"]);
 });
 
+test("serve saves a step whose stream is full, and does not repeat it", async () => {
+  await using relay = await relayTo(hawser.url);
+  const [chat, stop, logged] = [hawser.agent("full/ada"), new AbortController(), [] as string[]];
+  for (const text of ["a", "b"]) await chat.send(text, { create: true });
+  let calls = 0;
+  const served = new Hawser(relay.url).serve<State>(
+    "full",
+    async (turn) => {
+      calls++;
+      const text = (await turn.receive())?.json();
+      turn.state.n++;
+      await turn.stream(text);
+      if (text !== "a") return;
+      for await (const _ of chat.followStream()) break; // the first chunk is stored
+      relay.faults.push({ code: "storage_full", retry: "never" });
+      for (let i = 0; i < 40; i++) await turn.stream("x".repeat(60_000));
+    },
+    { ...options, concurrency: 1, signal: stop.signal, log: (line) => logged.push(line) },
+  );
+  const events: unknown[] = [];
+  for await (const event of chat.followStream({ signal: stop.signal })) if (events.push(brief(event)) === 4) stop.abort();
+  await served;
+  assert.deepEqual([events, calls, await chat.load()], [["a", "<reset>", "b", "<commit>"], 2, { n: 2 }]);
+  assert.match(logged.join(), /continues without streaming/);
+});
+
 test("a reader learns that chunks have expired", async () => {
   const agent = hawser.agent("expiring");
   assert.throws(() => new Hawser({ streamTtl: 60 }), /streamTtl must be between/);

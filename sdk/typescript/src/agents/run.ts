@@ -143,6 +143,8 @@ export class Turn<S> {
   readonly output: TurnStream;
   /** @internal The questions that the step has asked since its last save. */
   readonly questions: Questions;
+  /** @internal The labels that an adapter adds to the saves of the step. */
+  labels: Record<string, string> = {};
   #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
@@ -338,7 +340,8 @@ export class Turn<S> {
   /**
    * Appends a JSON value of up to 64 KiB to the agent's output stream. The first chunk is sent at
    * once, and later chunks are batched. The call waits only during a `save`, or while more than 1 MiB
-   * is unsent. If the cluster rejects a chunk, a later call throws, and the step fails.
+   * is unsent. If the cluster rejects a chunk, a later call throws, and the step fails. If the stream
+   * is full, a step of `serve` logs a warning instead, and is saved without its chunks.
    *
    * Readers get a `commit` event when the step is saved. If the step fails or its process dies, they
    * get a `reset`. Values that are streamed inside an effect belong to that effect: they stay if the
@@ -678,7 +681,9 @@ export class Runner<S> {
     const known = own.cache.encode(turn.state);
     const state = this.#unknown?.add(known, turn.state) ?? known;
     await turn.carry((messages) =>
-      turn.output.commit((streamed) => this.write(own, { ...state, ...messages, labels: { ...labels, ...streamed } })),
+      turn.output.commit((streamed) =>
+        this.write(own, { ...state, ...messages, labels: { ...turn.labels, ...labels, ...streamed } }),
+      ),
     );
     this.saved = state;
     if (this.#voter) this.#voter.saved = state;

@@ -286,6 +286,7 @@ class DueRunner<S> extends Runner<S> {
       return this.save(own, turn, { ...this.#labels(0, this.#retries + 1), ...labels });
     };
     const turn = new Turn(own, this.stateForStep(own), saveUnfinished, this.options.stepLimit, this.warn);
+    turn.output.dropsIfFull = true;
     turn.questions.beginWait = this.#beginAsking;
     const receive = turn.receive.bind(turn);
     const served: ServeTurn<S> = Object.assign(turn, {

@@ -60,7 +60,7 @@ export class HawserError extends Error {
   declare readonly agent?: string;
   /** For `fenced`: the instance that owns the agent. */
   declare readonly owner?: string;
-  /** For `txn_aborted`: the reason for the no vote. */
+  /** For `txn_aborted`: the reason for the no vote. For `effect_failed`: the recorded reason. */
   declare readonly reason?: string;
   /** For `call_failed`: the number of attempts. 0 means that nothing was sent. */
   declare readonly attempts?: number;

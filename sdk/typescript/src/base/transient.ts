@@ -62,6 +62,11 @@ export function isTransient(error: unknown): boolean {
   return verdict(error) ?? false;
 }
 
+/** Reports whether an error, or an error that it wraps, comes from an abort signal, such as that of a caller's timeout. */
+export function isTimeout(error: unknown): boolean {
+  return causes(error).some(({ name }) => name === "TimeoutError" || name === "AbortError");
+}
+
 /** Returns whether an error is transient, or `undefined` if it is not recognized. */
 export function verdict(error: unknown): boolean | undefined {
   let found: false | undefined;

@@ -6,7 +6,7 @@
 // values first.
 
 import { base64, fromBase64 } from "../base/bytes.js";
-import { parse, stringify } from "./state.js";
+import { decodeJson, parse, stringify } from "./state.js";
 
 type Path = (string | number)[];
 type Types = [path: Path, kind: string][];
@@ -26,7 +26,9 @@ export function encodeResult(result: unknown): string | undefined {
   } catch {}
   try {
     const types: Types = [];
-    return stringify({ hawser_result: write(result, [], types, new Set()), hawser_result_types: types }, "result");
+    const written = write(result, [], types, new Set());
+    if (written === undefined) return ""; // `toJSON` has returned nothing
+    return stringify({ hawser_result: written, hawser_result_types: types }, "result");
   } catch {
     return undefined;
   }
@@ -40,8 +42,31 @@ export function decodeResult(text: string): unknown {
   return text ? unpack(parse(text)) : undefined;
 }
 
+/**
+ * Decodes a result from the journal. An operator, a shell command or a Go program may have recorded
+ * a result that is not JSON. Such a result is returned as text, or as bytes if it is not UTF-8.
+ */
+export function readResult(data: Uint8Array): unknown {
+  if (data.length === 0) return undefined;
+  let value: unknown;
+  try {
+    value = decodeJson(data);
+  } catch {
+    return textOrBytes(data);
+  }
+  return unpack(value);
+}
+
+function textOrBytes(data: Uint8Array): string | Uint8Array {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data);
+  } catch {
+    return data;
+  }
+}
+
 /** Restores the types of a result from parsed JSON. */
-export function unpack(value: unknown): unknown {
+function unpack(value: unknown): unknown {
   if (!isPacked(value)) return value;
   for (const [path, kind] of value.hawser_result_types) {
     let parent = value as unknown as Record<string | number, unknown>;

@@ -136,19 +136,38 @@ const hints: Record<string, string> = {
   ArrayBuffer: "; save bytes as the whole state, or encode them as a base64 string",
 };
 
-const tokens = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
-
 /** Parses JSON. Integers that a number cannot hold become bigints. */
 export function parse(text: string): unknown {
-  if (!/\d{16}/.test(text)) return JSON.parse(text);
-  let integers = false;
-  const exact = text.replace(tokens, (token) => {
-    if (token.length < 16 || !/^-?\d+$/.test(token) || Number.isSafeInteger(Number(token))) return token;
-    integers = true;
-    return `"${mark()}${token}"`;
-  });
-  if (!integers) return JSON.parse(text);
+  const exact = /\d{16}/.test(text) ? markIntegers(text) : text;
+  if (exact.length === text.length) return JSON.parse(text);
   return JSON.parse(exact, (_, item) =>
     typeof item === "string" && item.startsWith(mark()) ? BigInt(item.slice(mark().length)) : item,
   );
+}
+
+/** Replaces each integer of a JSON text that a number cannot hold with a marked string. */
+function markIntegers(text: string): string {
+  const tokens = /"|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?/g;
+  let marked = "";
+  let copied = 0;
+  for (let match = tokens.exec(text); match; match = tokens.exec(text)) {
+    const [token] = match;
+    if (token === '"') {
+      tokens.lastIndex = endOfString(text, match.index);
+    } else if (token.length >= 16 && /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token))) {
+      marked += `${text.slice(copied, match.index)}"${mark()}${token}"`;
+      copied = tokens.lastIndex;
+    }
+  }
+  return marked + text.slice(copied);
+}
+
+/** Returns the index after the JSON string at `start`. A regular expression would overflow the stack on a long string. */
+function endOfString(text: string, start: number): number {
+  for (let quote = text.indexOf('"', start + 1); quote >= 0; quote = text.indexOf('"', quote + 1)) {
+    let backslashes = 0;
+    while (text[quote - 1 - backslashes] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return quote + 1;
+  }
+  return text.length;
 }

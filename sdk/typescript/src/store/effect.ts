@@ -6,8 +6,8 @@
 import { random } from "../base/bytes.js";
 import { HawserError, hasCode, invalid, NotDone } from "../base/errors.js";
 import type { Recorded } from "../codec/recorded.js";
-import { decodeResult, encodeResult, unpack } from "../codec/result.js";
-import { decodeJson, stringify } from "../codec/state.js";
+import { decodeResult, encodeResult, readResult } from "../codec/result.js";
+import { stringify } from "../codec/state.js";
 import { sleep } from "../tasks/waits.js";
 import type { Handle } from "./handle.js";
 import { payloadOf } from "./message.js";
@@ -101,6 +101,24 @@ export async function runOnce(
   }
 }
 
+/**
+ * The progress of an effect. `open` means that its outcome is not recorded, and that another attempt can continue it.
+ * `unknown` means that its outcome is not recorded, and that it waits for a resolution.
+ */
+export type EffectStatus = "not begun" | "open" | "unknown" | "done" | "failed";
+
+/** Returns the progress of an effect that is not in flight, without beginning it. */
+export async function effectStatus(agent: Handle, id: string): Promise<EffectStatus> {
+  const answer = await agent.db.call("GET", `effects/${agent.name}`, { query: { id } }).catch((error) => {
+    if (!hasCode(error, "not_found")) throw error;
+  });
+  const [effect] = (answer?.json() as { effects: (Effect & { policy: string })[] } | undefined)?.effects ?? [];
+  if (!effect || effect.state === "retry") return "not begun";
+  if (effect.state !== "open") return effect.state;
+  const canContinue = effect.policy !== "ask" || receipts.get(agent.db)?.has(JSON.stringify([agent.name, id]));
+  return canContinue ? "open" : "unknown";
+}
+
 /** One attempt at an effect. */
 class Attempt {
   readonly #agent: Handle;
@@ -176,8 +194,13 @@ class Attempt {
    * Returns the recorded result of an effect, or throws an error that explains why there is none.
    */
   #recall(effect: Effect): unknown {
-    const refuse = (code: string, detail: string) =>
-      new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}` });
+    const refuse = (code: string, detail: string, reason = "") =>
+      new HawserError({
+        code,
+        retry: "never",
+        reason,
+        detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}`,
+      });
     if (effect.result === notKept) {
       // The journal holds a placeholder for a result that could not be stored. Newer nodes return
       // an error in that case, but older nodes return the placeholder, so throw the same error
@@ -187,12 +210,9 @@ class Attempt {
         "was executed and will not run again, but its result could not be stored; continue without the result",
       );
     }
-    if (effect.state === "done") {
-      const result = payloadOf(effect.result, effect.result_base64);
-      return result.length > 0 ? unpack(decodeJson(result)) : undefined;
-    }
+    if (effect.state === "done") return readResult(payloadOf(effect.result, effect.result_base64));
     if (effect.state === "failed")
-      throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`);
+      throw refuse("effect_failed", `is recorded as failed and will not run again: ${effect.reason}`, effect.reason);
     const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
     const error = refuse(code, `began at ${effect.begun_at}, and its outcome is unknown`);
     if (code === "effect_unknown") unknownEffects.set(error, { agent: this.#agent, id: this.#id });

@@ -66,6 +66,11 @@ export class Receipts {
     return result;
   }
 
+  /** Reports whether the client has a local record of an effect. */
+  has(effect: string): boolean {
+    return this.#kept.has(effect) || this.#running.has(effect);
+  }
+
   #take(effect: string): Receipt | undefined {
     const receipt = this.#kept.get(effect);
     this.#kept.delete(effect);

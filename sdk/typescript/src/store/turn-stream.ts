@@ -5,6 +5,7 @@
 
 import type { AsyncLocalStorage } from "node:async_hooks";
 import { random } from "../base/bytes.js";
+import { hasCode } from "../base/errors.js";
 import { builtin } from "../base/runtime.js";
 import type { OwnedHandle } from "./handle.js";
 import { encodeChunk, Halves, StreamWriter } from "./stream-writer.js";
@@ -81,6 +82,13 @@ export class EffectStream {
 
 /** The chunks of one turn. */
 export class TurnStream {
+  /**
+   * Whether the turn continues without its chunks if the stream is full. Otherwise the step fails. `serve` sets it,
+   * because `serve` would repeat the step, with all of its calls, until the stream's events expire.
+   */
+  dropsIfFull = false;
+  /** Whether the turn has found the stream full, and streams nothing more. */
+  #isDropping = false;
   readonly #own: OwnedHandle;
   readonly #warn: (message: string) => void;
   /**
@@ -117,17 +125,37 @@ export class TurnStream {
     const value = encodeChunk((effect?.halves ?? this.#halves).feed(given));
     if (this.#isClosed && !effect) return; // drop a value that leftover work streams after its step has ended
     this.#own.check();
+    if (this.#isDropping) return;
     this.#writer ??= this.#usableWriter();
-    this.#writer.check();
-    if (effect) effect.add(this.#writer, value);
-    else if (this.#saving) {
-      this.#saving.values.push(value);
-      await this.#saving.done;
-    } else this.#addToTurn(value);
-    await this.#writer.drain();
+    const writer = this.#writer;
+    try {
+      writer.check();
+      if (effect) effect.add(writer, value);
+      else if (this.#saving) {
+        this.#saving.values.push(value);
+        await this.#saving.done;
+      } else this.#addToTurn(value);
+      await writer.drain();
+    } catch (error) {
+      await this.#drop(error);
+    }
+  }
+
+  /** Waits until the node has stored the chunks so far, or the turn has dropped them. */
+  async #flush(): Promise<void> {
+    await this.#writer?.flush().catch((error) => this.#drop(error));
+  }
+
+  /** Withdraws the unsaved chunks if the error reports a full stream that the turn tolerates. It throws any other error. */
+  async #drop(error: unknown): Promise<void> {
+    if (!this.dropsIfFull || !hasCode(error, "storage_full")) throw error;
+    if (!this.#isDropping) this.#warn(`the step continues without streaming: ${error.detail}`);
+    this.#isDropping = true;
+    await this.discard();
   }
 
   #addToTurn(value: string): void {
+    if (this.#isDropping) return;
     const isFirst = !this.#attempt;
     this.#attempt ||= random(8);
     this.#writer?.add({ attempt: this.#attempt, value });
@@ -158,7 +186,7 @@ export class TurnStream {
   async commit(save: (labels: Record<string, string>) => Promise<void>): Promise<void> {
     const values: string[] = [];
     const saved = (async () => {
-      if (this.#writer) await this.#writer.flush();
+      if (this.#writer) await this.#flush();
       await save(this.#attempt ? { [streamedLabel]: this.#attempt } : {});
       this.#attempt = "";
     })().finally(() => {
@@ -174,18 +202,23 @@ export class TurnStream {
     const rest = this.#halves.end();
     if (rest && !this.#isClosed) this.#addToTurn(encodeChunk(rest));
     this.#isClosed = true;
-    await this.#writer?.flush();
+    await this.#flush();
   }
 
-  /**
-   * Ends the output of a step that has failed, and makes readers discard the chunks since the last
-   * save. It ignores errors, because the node also resets the chunks when the claim ends or another
-   * attempt streams.
-   */
+  /** Ends the output of a step that has failed, and makes readers discard the chunks since the last save. */
   async reset(): Promise<void> {
     this.#isClosed = true;
     await this.close().catch(() => {});
+    await this.discard();
+  }
+
+  /**
+   * Makes readers discard the chunks since the last save. It ignores errors, because the node also
+   * resets the chunks when the claim ends or another attempt streams.
+   */
+  async discard(): Promise<void> {
     if (!this.#attempt) return;
+    this.#attempt = "";
     const writer = this.#usableWriter();
     writer.add({ reset: true });
     await writer.flush().catch(() => {});
