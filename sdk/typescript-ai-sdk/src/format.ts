@@ -20,13 +20,20 @@ export type Input = { type: "message"; message: UIMessage } | { type: "approvals
 /** An inbox message. A stop applies to all requests before it. */
 export type Command = (Input & Ticket) | { type: "stop" };
 
+/** The request whose answer is in progress. */
+export interface OpenRequest extends Ticket {
+  /** The attempts so far, without those that a service has refused. An attempt is saved before it begins. */
+  attempts?: number;
+  /** The ids of the tool calls whose outcome a person must record. */
+  unknown?: string[] | undefined;
+}
+
 /** The state of a chat. */
 export interface State {
   messages: UIMessage[];
   /** The saved chunks of the newest answer, which `useChat` needs from their start after a reload. */
   chunks: UIMessageChunk[];
-  /** The request whose answer is in progress. */
-  open?: Ticket | undefined;
+  open?: OpenRequest | undefined;
   /** The ids of the user messages whose answers have failed permanently, without any output. */
   rejected?: string[];
 }
@@ -36,9 +43,42 @@ export interface Piece {
   request: string;
   /** The agent's version when the chunk was streamed. */
   base: number;
+  /** The number of the request's chunks in that version. Workers of 0.4.0 omit it. */
+  saved?: number;
   json: string;
   /** Whether the next piece continues the chunk. */
   more?: true;
+}
+
+/** The labels of a chat's versions. With them, a reader finds the output that is missing in the stream. */
+export const labelNames = {
+  /** The id of the request that the version answers. */
+  request: "chat.request",
+  /** The number of the request's chunks in the version. */
+  chunks: "chat.chunks",
+  /** The reason why the request was refused. */
+  refusal: "chat.refusal",
+  /** Present while the chat waits for the outcome of a tool call. */
+  unknown: "chat.unknown",
+  /** The question for a person, which the console lists. */
+  question: "hawser.asks",
+} as const;
+
+/** Reports whether a chunk is the last one of a request. */
+export const isEnd = ({ type }: UIMessageChunk): boolean => type === "finish" || type === "error";
+
+/** Returns the chunks of the newest request. An answer takes one more request after each approval. */
+export function newestRequest(chunks: UIMessageChunk[]): UIMessageChunk[] {
+  return chunks.slice(chunks.slice(0, -1).findLastIndex(isEnd) + 1);
+}
+
+/** Adds a chunk to a list in the form in which it is saved: consecutive deltas are joined. */
+export function addChunk(chunks: UIMessageChunk[], chunk: UIMessageChunk): void {
+  if (chunk.type === "tool-input-delta") return; // a later chunk has the whole input
+  const last = chunks.at(-1);
+  if (last && "delta" in last && "delta" in chunk && last.type === chunk.type && last.id === chunk.id)
+    chunks[chunks.length - 1] = { ...last, ...chunk, delta: last.delta + chunk.delta };
+  else chunks.push(chunk);
 }
 
 /** Returns the state of a new chat. */
@@ -49,10 +89,12 @@ export const answerId = (message: UIMessage): string => `${message.id}-answer`;
 
 /** Returns a value as JSON. Hawser decodes large integers as bigints, which the AI SDK cannot send. */
 export function toJson(value: unknown): string {
-  return JSON.stringify(value, (_, item) => {
-    if (typeof item !== "bigint") return item;
-    return String(Number(item)) === String(item) ? Number(item) : String(item);
-  });
+  return JSON.stringify(value, (_, item) => (typeof item === "bigint" ? fromBigint(item) : item));
+}
+
+/** Returns an integer as a number, or as text if a number would change its digits. */
+export function fromBigint(value: bigint): number | string {
+  return String(Number(value)) === String(value) ? Number(value) : String(value);
 }
 
 /** Returns a copy that both Hawser and the AI SDK accept: plain JSON, without lone surrogates. */

@@ -12,8 +12,9 @@ import { type Agent, Hawser, hasCode, type ServeOptions, type ServeTurn } from "
 import { invalid, optionsOf, segmentOf, streamPosition, textOfSegment } from "hawserdb/adapter";
 import { type Approval, answerId, type Command, emptyState, type Input, plain, type State, type Ticket } from "./format.js";
 import { respondWith } from "./reader.js";
-import { Attempt, accept, type Respond } from "./worker.js";
+import { type Respond, step } from "./worker.js";
 
+export { savedSteps } from "./calls.js";
 export type { ChatContext, ChatResult, Respond } from "./worker.js";
 
 /** Options for `HawserChats`. */
@@ -53,11 +54,12 @@ export class HawserChats {
   /** Answers the messages of each chat in order, until `options.signal` aborts. */
   serve<TOOLS extends ToolSet>(respond: Respond<TOOLS>, options: ServeChatsOptions = {}): Promise<void> {
     const { log = (message) => console.warn(`hawserdb: ${message}`) } = options;
-    const step = async (turn: ServeTurn<State>) => {
-      if (await accept(turn))
-        await new Attempt(turn).run(this.#idOf(turn.agent), respond, this.#hawser.agent(turn.agent.name), log);
+    const serveChat = (turn: ServeTurn<State>) => {
+      const { name } = turn.agent;
+      const inbox = this.#hawser.agent(name);
+      return step(turn, { id: this.#idOf(turn.agent), respond, inbox, log: (message) => log(`agent ${name}: ${message}`) });
     };
-    return this.#hawser.serve(this.#prefix, step, { ...options, start: emptyState() });
+    return this.#hawser.serve(this.#prefix, serveChat, { ...options, start: emptyState() });
   }
 
   /**
@@ -69,10 +71,7 @@ export class HawserChats {
       const [agent, input] = [this.agent(id), await inputOf(body)];
       const request = { ...input, id: crypto.randomUUID(), after: await streamPosition(agent) };
       await agent.send(request satisfies Command, { create: true });
-      // An early start keeps the answer next to its question, even if the user sends again before a worker begins.
-      return respondWith(agent, input.type === "message" ? [{ type: "start", messageId: answerId(input.message) }] : [], [
-        request,
-      ]);
+      return respondWith(agent, { queued: [request] });
     } catch (error) {
       if (!hasCode(error, "invalid", "too_large")) throw error;
       return new Response(error.detail, { status: error.code === "invalid" ? 400 : 413 });
@@ -99,7 +98,7 @@ export class HawserChats {
   async resume(id: string): Promise<Response> {
     const { agent, chunks, open, queued } = await this.#snapshot(id);
     if (chunks.length + queued.length === 0) return new Response(null, { status: 204 });
-    return respondWith(agent, chunks, open ? [open, ...queued] : queued);
+    return respondWith(agent, { chunks, open, queued });
   }
 
   /** Stops the answers to all messages so far. The worker finishes approved tool calls, and saves the partial answer. */

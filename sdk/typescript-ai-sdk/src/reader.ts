@@ -1,22 +1,30 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Converts a chat's output stream to the response that `useChat` reads.
+// Converts a chat's output to the response that `useChat` reads.
 
 import { createUIMessageStreamResponse, type UIMessageChunk } from "ai";
-import { type Agent, hasCode, type StreamEvent } from "hawserdb";
-import type { Piece, Ticket } from "./format.js";
+import { type Agent, HawserError, hasCode, type StreamEvent, type Version } from "hawserdb";
+import { sleep } from "hawserdb/adapter";
+import { answerId, type Input, labelNames, newestRequest, type Piece, plain, type State, type Ticket } from "./format.js";
+import { Page } from "./page.js";
 
-/** Returns a response with the chunks `first`, and then the output of the requests since the version `agent.head`. */
-export function respondWith(agent: Agent, first: UIMessageChunk[], requests: Ticket[]): Response {
+const pollInterval = 1000; // ms without output after which a reader checks the chat's versions
+
+/** The output that a response consists of, as of the version `agent.head`. */
+export interface Output {
+  /** The saved chunks of the newest answer. */
+  chunks?: UIMessageChunk[];
+  /** The request that continues `chunks`. */
+  open?: Ticket | undefined;
+  queued: (Input & Ticket)[];
+}
+
+/** Returns a response that ends when the last request is answered and saved. */
+export function respondWith(agent: Agent, output: Output): Response {
   const closing = new AbortController();
-  const chunks = output(agent, requests, closing.signal);
+  const chunks = chunksOf(agent, output, closing.signal);
   const stream = new ReadableStream<UIMessageChunk>({
-    start(controller) {
-      // useChat stops reading at an error, so only the last answer may have one.
-      for (const chunk of first) if (chunk.type !== "error" || requests.length === 0) controller.enqueue(chunk);
-      if (requests.length === 0) controller.close();
-    },
     async pull(controller) {
       const { done, value } = await chunks.next();
       if (closing.signal.aborted) return;
@@ -31,40 +39,145 @@ export function respondWith(agent: Agent, first: UIMessageChunk[], requests: Tic
   return createUIMessageStreamResponse({ stream, keepAliveMs: 15_000 });
 }
 
-/**
- * Yields the chunks of the requests until the last request is answered and saved. The chunks of a model's step pass at
- * once, because `reset-step` can remove them. All other chunks, and approval requests, wait for their commit.
- */
-async function* output(agent: Agent, requests: Ticket[], signal: AbortSignal): AsyncGenerator<UIMessageChunk, void> {
-  let [json, held, isLive, isLast]: [string, UIMessageChunk[], boolean, boolean] = ["", [], false, false];
-  let step: "saved" | "shown" | "emptied" = "saved"; // the state of the page's newest step
-  for await (const event of events(agent, requests[0]?.after, signal)) {
-    if (event.type === "chunk") {
-      const piece = event.value as Piece;
-      if (!requests.some(({ id }) => id === piece.request) || piece.base < agent.head) continue;
-      json += piece.json;
-      if (piece.more) continue;
-      const chunk: UIMessageChunk = JSON.parse(json);
-      json = "";
-      const isEnd = chunk.type === "finish" || chunk.type === "error";
-      isLast = isEnd && piece.request === requests.at(-1)?.id;
-      if (isEnd || chunk.type === "tool-approval-request") isLive = false;
-      if (chunk.type === "start-step") {
-        if (step !== "emptied") yield chunk;
-        [step, isLive] = ["shown", true];
-      } else if (isLive) yield chunk;
-      else if (chunk.type !== "error" || isLast) held.push(chunk);
-    } else if (event.type === "commit") {
-      yield* held.splice(0);
-      if (isLast) return;
-      [step, isLive] = ["saved", false];
-    } else if (event.type === "reset") {
-      [json, held, isLive, isLast] = ["", [], false, false];
-      if (step !== "shown") continue;
-      step = "emptied";
-      yield { type: "reset-step" };
-    } else if (event.type === "end") yield { type: "error", errorText: `the chat has ended: ${event.reason}` };
+async function* chunksOf(agent: Agent, output: Output, signal: AbortSignal): AsyncGenerator<UIMessageChunk, void> {
+  const { chunks = [], open, queued } = output;
+  const requests: (Ticket | (Input & Ticket))[] = open ? [open, ...queued] : queued;
+  // useChat stops reading at an error, so only the last answer may have one.
+  yield* chunks.filter(({ type }) => type !== "error" || requests.length === 0);
+  for (const request of requests) {
+    // An early start keeps the answer next to its question, even if the user sends again before a worker begins.
+    if ("message" in request) yield { type: "start", messageId: answerId(request.message) };
+    const reader = new Reader(agent, request, request === open ? newestRequest(chunks).length : 0);
+    for await (const chunk of reader.read(signal)) if (chunk.type !== "error" || request === requests.at(-1)) yield chunk;
+    if (signal.aborted) return;
   }
+}
+
+/** Reads the output of one request from the chat's stream, and from its versions if the stream is full or has expired. */
+class Reader {
+  readonly #agent: Agent;
+  readonly #request: Ticket;
+  readonly #page: Page;
+  /** The newest version whose chunks the page has got from the state. Earlier pieces are skipped. */
+  #base: number;
+  /** The newest version of the chat at the last poll. */
+  #polled = 0;
+  /** The pieces of an incomplete chunk. */
+  #json = "";
+  /** Whether the stream has had no piece of the request during this poll interval. */
+  #isIdle = true;
+
+  constructor(agent: Agent, request: Ticket, savedChunks: number) {
+    this.#agent = agent;
+    this.#request = request;
+    this.#page = new Page(savedChunks);
+    this.#base = agent.head;
+  }
+
+  /** Yields the chunks until the request is answered and saved, or the signal aborts. */
+  async *read(closed: AbortSignal): AsyncGenerator<UIMessageChunk, void> {
+    const ending = new AbortController();
+    const signal = AbortSignal.any([closed, ending.signal]);
+    const stream = events(this.#agent, this.#request.after, signal);
+    const nextEvent = () => handled(stream.next());
+    const nextTick = () => sleep(pollInterval, signal).catch(() => {});
+    let [event, tick] = [nextEvent(), nextTick()];
+    try {
+      while (!this.#page.isDone && !signal.aborted) {
+        const next = await Promise.race([event, tick]);
+        if (next?.done || signal.aborted) return;
+        if (next) {
+          event = nextEvent();
+          yield* await this.#handle(next.value);
+        } else {
+          if (this.#isIdle) yield* await this.#poll().catch(skipOutage);
+          this.#isIdle = true;
+          tick = nextTick();
+        }
+      }
+    } finally {
+      ending.abort();
+      await stream.return(undefined);
+    }
+  }
+
+  async #handle(event: StreamEvent): Promise<UIMessageChunk[]> {
+    switch (event.type) {
+      case "chunk":
+        return this.#add(event.value as Piece);
+      case "commit":
+        return this.#page.commit();
+      case "reset":
+        this.#json = "";
+        return this.#page.reset();
+      case "end":
+        return this.#fail(`the chat has ended: ${event.reason}`);
+      default:
+        return [];
+    }
+  }
+
+  async #add(piece: Piece): Promise<UIMessageChunk[]> {
+    if (piece.request !== this.#request.id || piece.base < this.#base) return [];
+    this.#isIdle = false;
+    // The worker has saved chunks without streaming them.
+    const missed = (piece.saved ?? 0) > this.#page.saved ? await this.#catchUp(await this.#newestVersion()) : [];
+    if (piece.base < this.#base) return missed;
+    this.#json += piece.json;
+    if (piece.more) return missed;
+    const chunk: UIMessageChunk = JSON.parse(this.#json);
+    this.#json = "";
+    return [...missed, ...this.#page.add(chunk)];
+  }
+
+  /** Returns the saved chunks that the stream has not delivered, or the notice that the chat waits for an operator. */
+  async #poll(): Promise<UIMessageChunk[]> {
+    const { version: head } = await this.#agent.show();
+    if (!head) return [];
+    const { labels } = head;
+    if (head.version !== this.#polled) {
+      const missed = await this.#catchUp(labels[labelNames.request] === this.#request.id ? head : await this.#newestVersion());
+      this.#polled = head.version;
+      if (missed.length > 0) return missed;
+    }
+    return this.#page.notify(labelNames.unknown in labels ? labels[labelNames.question] : undefined);
+  }
+
+  /** Returns the newest version that answers the request. */
+  async #newestVersion(): Promise<Version | undefined> {
+    for await (const version of this.#agent.versions({ labels: { [labelNames.request]: this.#request.id }, limit: 1 }))
+      return version;
+    return undefined;
+  }
+
+  /** Returns the chunks of a version that the page lacks. */
+  async #catchUp(version: Version | undefined): Promise<UIMessageChunk[]> {
+    if (!version) return [];
+    const refusal = version.labels[labelNames.refusal];
+    if (refusal) return this.#fail(refusal);
+    if (Number(version.labels[labelNames.chunks]) <= this.#page.saved) return [];
+    const { chunks } = await this.#agent.load<State>({ version: version.version });
+    this.#base = version.version;
+    this.#json = "";
+    return this.#page.catchUp(plain(newestRequest(chunks)));
+  }
+
+  #fail(errorText: string): UIMessageChunk[] {
+    this.#page.isDone = true;
+    return [{ type: "error", errorText }];
+  }
+}
+
+/** Ignores the error of a poll if the next poll or the stream will report what has happened. */
+function skipOutage(error: unknown): UIMessageChunk[] {
+  if (error instanceof HawserError && (error.retry !== "never" || hasCode(error, "not_found"))) return [];
+  throw error;
+}
+
+/** Returns a promise whose rejection does not end the process while the reader awaits something else. */
+function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {});
+  return promise;
 }
 
 /** Yields the events after a position, or from the oldest event if the position has expired. */

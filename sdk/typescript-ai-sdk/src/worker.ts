@@ -4,10 +4,24 @@
 // The step that answers one request of a chat.
 
 import { APICallError, type TextStreamPart, type ToolSet, toUIMessageChunk, type UIMessage, type UIMessageChunk } from "ai";
-import { type Agent, type EffectOptions, HawserError, hasCode, NotDone, type Recorded, type ServeTurn } from "hawserdb";
-import { isTransient, scrub } from "hawserdb/adapter";
-import { answerId, type Command, type Input, plain, type State, type Ticket } from "./format.js";
-import { append, closeParts, publish, rebuild, save, toolCalls } from "./transcript.js";
+import type { Agent, EffectOptions, Recorded, ServeTurn } from "hawserdb";
+import { isTimeout, isTransient, scrub, sleep } from "hawserdb/adapter";
+import { ApprovedCalls, type BegunCall } from "./approved.js";
+import { type Command, type OpenRequest, plain, type State, toJson } from "./format.js";
+import { accept } from "./request.js";
+import { Transcript, Unsavable } from "./transcript.js";
+
+/** The attempts at one request, without those that a service refuses with a transient error before any output. */
+const maxAttempts = 5;
+const stopPause = 1000; // ms before a failed search for a stop is repeated
+
+/** The result of an approved tool call whose answer has failed, for each status of its effect. */
+const lostResults: Record<BegunCall["status"], string> = {
+  done: "The call was made, but the answer failed before its result was saved. Do not repeat the call.",
+  failed: "The call was not made.",
+  open: "The call failed, and it is unknown whether it has taken effect.",
+  unknown: "The call failed, and it is unknown whether it has taken effect.",
+};
 
 /** The context of one call of `streamText`. */
 export interface ChatContext {
@@ -15,7 +29,7 @@ export interface ChatContext {
   id: string;
   /** The history, including the saved steps of this answer. It omits each message whose answer failed without output. */
   messages: UIMessage[];
-  /** Aborts when the user stops the answer, or the worker loses the chat. Pass it to `streamText`. */
+  /** Aborts when the user stops the answer, the attempt fails, or the worker loses the chat. Pass it to `streamText`. */
   abortSignal: AbortSignal;
   /**
    * Runs the work of a tool call that the user has approved as an effect: see `Agent.effect`. It rejects any other tool
@@ -32,157 +46,208 @@ export interface ChatResult<TOOLS extends ToolSet> {
 /** Returns the result of `streamText`. It is called again after an approval, a crash or a transient error. */
 export type Respond<TOOLS extends ToolSet> = (context: ChatContext) => ChatResult<TOOLS> | PromiseLike<ChatResult<TOOLS>>;
 
-/** Opens the next request unless one is open, and reports whether there is a request to answer. */
-export async function accept(turn: ServeTurn<State>): Promise<boolean> {
-  if (turn.state.open) return true;
-  const command = (await turn.receive())?.json<Command>();
-  if (!command || command.type === "stop") return false;
-  const errorText = refusal(turn.state, command);
-  if (errorText) await publish(turn, command.id, { type: "error", errorText });
-  else await open(turn, command);
-  return !errorText;
+/** The chat that a step serves. */
+export interface Chat<TOOLS extends ToolSet> {
+  id: string;
+  respond: Respond<TOOLS>;
+  /** A second handle of the chat's agent, which reads ahead to find a stop. */
+  inbox: Agent;
+  log(message: string): void;
 }
 
-/** Returns the reason why the input does not fit the history, or `undefined` if it fits. */
-function refusal(state: State, input: Input): string | undefined {
-  if (input.type === "message") {
-    const isKnown = state.messages.some(({ id }) => id === input.message.id || id === answerId(input.message));
-    return isKnown ? "the chat already has a message with this id; reload the chat" : undefined;
-  }
-  const asked = toolCalls(state).flatMap((call) => (call.state === "approval-requested" ? [call.approval.id] : []));
-  const given = input.approvals.map(({ approvalId }) => approvalId);
-  if (asked.length === given.length && asked.every((id) => given.includes(id))) return undefined;
-  return "the responses do not match the open approval requests; reload the chat, and respond to all of them";
+/** Continues the open request of a chat, or handles its next inbox message. It throws to be retried. */
+export async function step<TOOLS extends ToolSet>(turn: ServeTurn<State>, chat: Chat<TOOLS>): Promise<void> {
+  const transcript = new Transcript(turn);
+  const isRetry = turn.state.open !== undefined;
+  if (isRetry || (await accept(turn, transcript, chat.log))) await new Attempt(turn, transcript, chat).run(isRetry);
 }
 
-async function open(turn: ServeTurn<State>, request: Input & Ticket): Promise<void> {
-  const { state } = turn;
-  if (request.type === "message") {
-    await closeParts(turn, "The user sent another message instead.");
-    state.messages.push(request.message);
-    state.chunks = [];
-  }
-  state.open = { id: request.id, after: request.after };
-  if (request.type === "message") await append(turn, { type: "start", messageId: answerId(request.message) });
-  else await append(turn, ...request.approvals);
-  await save(turn);
-}
+/** Thrown if a timeout or a signal of the application has aborted `streamText`. A retry would be aborted too. */
+class Aborted extends Error {}
 
 /** One attempt to answer the open request. */
-export class Attempt {
+class Attempt<TOOLS extends ToolSet> {
   readonly #turn: ServeTurn<State>;
+  readonly #transcript: Transcript;
+  readonly #chat: Chat<TOOLS>;
   readonly #abort = new AbortController();
-  /**
-   * Maps each approved tool call without a result to its approval id. Such a call may have been paid, so neither a
-   * stop nor an error ends the answer before the result is saved.
-   */
-  readonly #approved = new Map<string, string>();
-  /** The errors that make `serve` retry the step, even if they are not transient. */
-  readonly #failures: unknown[] = [];
+  readonly #approved: ApprovedCalls;
   #isStopped = false;
+  /** Whether a model call of this attempt has produced output, and so has been paid. */
+  #hasOutput = false;
 
-  constructor(turn: ServeTurn<State>) {
+  constructor(turn: ServeTurn<State>, transcript: Transcript, chat: Chat<TOOLS>) {
     this.#turn = turn;
-    for (const call of toolCalls(turn.state)) {
-      if (call.state === "approval-responded" && call.approval.approved && !call.providerExecuted)
-        this.#approved.set(call.toolCallId, call.approval.id);
-    }
+    this.#transcript = transcript;
+    this.#chat = chat;
+    this.#approved = new ApprovedCalls(turn, this.#abort);
   }
 
-  /** Answers, or throws to be retried. `inbox` is a second handle of the chat, which reads ahead to find a stop. */
-  async run<T extends ToolSet>(id: string, respond: Respond<T>, inbox: Agent, log: (message: string) => void): Promise<void> {
-    const turn = this.#turn;
-    const abortSignal = AbortSignal.any([turn.signal, this.#abort.signal]);
-    await this.#findStop(inbox, 0, abortSignal);
-    const watching = this.#findStop(inbox, Number.POSITIVE_INFINITY, abortSignal).catch((error) => {
-      if (!abortSignal.aborted) this.#failures.push(error);
-    });
-    let last: UIMessageChunk;
+  get #attempts(): number {
+    return this.#turn.state.open?.attempts ?? 0;
+  }
+
+  async #update(changes: Partial<OpenRequest>): Promise<void> {
+    const { state } = this.#turn;
+    state.open = { ...(state.open as OpenRequest), ...changes };
+    await this.#transcript.save();
+  }
+
+  async run(isRetry: boolean): Promise<void> {
+    const abortSignal = AbortSignal.any([this.#turn.signal, this.#abort.signal]);
+    await this.#findStop(0, abortSignal);
+    if (isRetry && !this.#abort.signal.aborted) {
+      const begun = await this.#approved.begun();
+      await this.#awaitOperator(begun);
+      if (this.#attempts >= maxAttempts) return this.#fail(`${maxAttempts} attempts have not finished`, begun);
+      // Count the attempt first: a crash cannot count it later, and a chat that cannot be saved must not call the model.
+      await this.#update({ attempts: this.#attempts + 1, unknown: undefined });
+    }
+    const watching = this.#watchStop(abortSignal);
     try {
       abortSignal.throwIfAborted();
-      const messages = plain(turn.state.messages.filter((message) => !turn.state.rejected?.includes(message.id)));
-      const { stream } = await respond({ id, messages, abortSignal, once: this.#once });
-      last = await this.#read(stream, abortSignal);
+      const { state } = this.#turn;
+      const messages = plain(state.messages.filter((message) => !state.rejected?.includes(message.id)));
+      const once = this.#approved.once.bind(this.#approved);
+      const { stream } = await this.#chat.respond({ id: this.#chat.id, messages, abortSignal, once });
+      await this.#transcript.finish(await this.#read(stream, abortSignal));
     } catch (error) {
-      last = await this.#interrupt(error, log);
+      await this.#approved.close();
+      await this.#recover(this.#approved.failure ? this.#approved.failure.error : error);
     } finally {
       this.#abort.abort();
       await watching;
     }
-    await append(turn, last);
-    await rebuild(turn.state);
-    turn.state.open = undefined;
   }
 
-  async #findStop(inbox: Agent, timeout: number, signal: AbortSignal): Promise<void> {
+  async #findStop(timeout: number, signal: AbortSignal): Promise<void> {
     while (!this.#isStopped) {
-      const message = await inbox.receive({ timeout, signal });
+      const message = await this.#chat.inbox.receive({ timeout, signal });
       if (!message) return;
       this.#isStopped = message.json<Command>().type === "stop";
     }
-    if (this.#approved.size === 0) this.#abort.abort();
+    if (this.#approved.pending.size === 0) this.#abort.abort();
   }
 
-  readonly #once: ChatContext["once"] = async (toolCallId, call, options) => {
-    // Some providers reuse the ids of tool calls, and a repeated model call has new ones. An approval is unique and saved.
-    const approval = this.#approved.get(toolCallId);
-    if (!approval)
-      throw new Error(`once needs a tool call that the user has approved; set the tool's toolApproval to "user-approval"`);
-    try {
-      return await this.#turn.effect(approval, call, { ...options, parse: plain });
-    } catch (error) {
-      const isKnown = error instanceof NotDone || hasCode(error, "effect_failed", "effect_skipped", "effect_result_gone");
-      if (!isKnown) this.#failures.push(error); // streamText would report to the model that the tool has failed
-      throw error;
+  /** Waits for a stop until the signal aborts. A failure to read the inbox must not discard the model's output. */
+  async #watchStop(signal: AbortSignal): Promise<void> {
+    while (!this.#isStopped && !signal.aborted) {
+      await this.#findStop(Number.POSITIVE_INFINITY, signal).catch(() => sleep(stopPause, signal).catch(() => {}));
     }
-  };
+  }
 
   /** Records the parts, and returns the `finish` chunk. It saves between steps, because `useChat` can reset only one step. */
-  async #read<T extends ToolSet>(stream: AsyncIterable<TextStreamPart<T>>, signal: AbortSignal): Promise<UIMessageChunk> {
-    const turn = this.#turn;
+  async #read(stream: AsyncIterable<TextStreamPart<TOOLS>>, signal: AbortSignal): Promise<UIMessageChunk> {
+    const { pending } = this.#approved;
     let hasUnsavedStep = false;
     for await (const part of stream) {
+      if (this.#approved.failure && signal.aborted) {
+        if (part.type !== "start-step") continue;
+        this.#hasOutput = true; // streamText did not get the signal, and has called the model
+      }
       signal.throwIfAborted();
-      turn.progress();
-      if (hasUnsavedStep && (part.type === "start-step" || part.type === "error")) await save(turn);
+      this.#turn.progress();
+      if (hasUnsavedStep && (part.type === "start-step" || part.type === "error")) await this.#transcript.save();
       // The model is called after the approved tools, so a call that has no result by then has no `execute`.
-      if (part.type === "start-step" || (part.type === "error" && APICallError.isInstance(part.error))) this.#approved.clear();
-      if (part.type === "error") throw part.error;
-      if (part.type === "abort") throw new DOMException(`streamText was aborted: ${part.reason}`, "TimeoutError");
-      // Do not retry: a provider that never sends the reason would be called, and paid, indefinitely.
-      if (part.type === "finish" && (part.finishReason === "error" || part.finishReason === "interrupted"))
-        throw new Error(`the model's response may be incomplete: its finish reason is ${part.rawFinishReason ?? "missing"}`);
-      const chunk = toUIMessageChunk(part, { sendStart: false, sendSources: true });
+      if (part.type === "start-step" || (part.type === "error" && APICallError.isInstance(part.error))) pending.clear();
+      const chunk = chunkOf(part);
       if (!chunk) continue;
       if (chunk.type === "finish") return chunk;
       hasUnsavedStep = chunk.type === "finish-step";
-      await append(turn, chunk);
-      const isResult = chunk.type.startsWith("tool-output-") && !("preliminary" in chunk && chunk.preliminary);
-      const wasApproved = isResult && "toolCallId" in chunk && this.#approved.delete(chunk.toolCallId);
-      if (this.#approved.size > 0) continue;
-      if (this.#failures.length > 0) throw this.#failures[0];
-      if (wasApproved) await save(turn);
-      if (this.#isStopped) this.#abort.abort();
+      if ("toolCallId" in chunk && pending.has(chunk.toolCallId)) await this.#saveResult(chunk);
+      else {
+        this.#hasOutput ||= !["start-step", "text-start", "reasoning-start", "tool-output-denied"].includes(chunk.type);
+        await this.#transcript.append(chunk);
+      }
+      if (this.#isStopped && pending.size === 0) this.#abort.abort();
     }
     throw new Error("the stream of streamText ended without a finish part");
   }
 
-  /** Ends the answer after a stop or a permanent error, and returns its last chunk. It throws any other error. */
-  async #interrupt(error: unknown, log: (message: string) => void): Promise<UIMessageChunk> {
-    const turn = this.#turn;
-    turn.check();
-    if (this.#failures.length > 0) throw this.#failures[0];
-    if (this.#approved.size > 0 || error instanceof HawserError) throw error;
-    if (this.#isStopped) {
-      await closeParts(turn, "The user stopped the answer.");
-      return { type: "finish", finishReason: "interrupted" };
+  /** Saves the result of an approved call, so that no retry runs its tool again. */
+  async #saveResult(chunk: Extract<UIMessageChunk, { toolCallId: string }>): Promise<void> {
+    if ("preliminary" in chunk && chunk.preliminary) return; // a retry would take a saved preliminary result as final
+    await this.#transcript.append(chunk);
+    await this.#transcript.save();
+    this.#approved.pending.delete(chunk.toolCallId);
+  }
+
+  /** Ends the answer after a stop or an error, unless a retry can change the outcome. Then it throws. */
+  async #recover(error: unknown): Promise<void> {
+    this.#turn.check();
+    if (this.#transcript.isBroken) throw error;
+    const begun = await this.#approved.begun();
+    await this.#awaitOperator(begun);
+    if (this.#isStopped && this.#approved.pending.size === 0)
+      return this.#end("The user stopped the answer.", { type: "finish", finishReason: "interrupted" });
+    const isFinal = error instanceof Aborted || error instanceof Unsavable;
+    const isPassing = !isFinal && isTransient(error);
+    if (isPassing && !isTimeout(error) && !this.#hasOutput) {
+      await this.#transcript.revert();
+      await this.#update({ attempts: this.#attempts - 1 }); // a refused call costs nothing
+      throw error;
     }
-    if (isTransient(error)) throw error;
-    log(`agent ${turn.agent.name}: the answer failed, and will not be retried: ${scrub(String(error))}`);
-    await closeParts(turn, "The answer failed.");
-    // The message itself may be the cause, as an unsupported file is. It would then fail every later answer.
-    const last = turn.state.messages.at(-1);
-    if (last?.role === "user") turn.state.rejected = [...(turn.state.rejected ?? []), last.id];
-    return { type: "error", errorText: "the answer failed; the worker's log has the cause" };
+    // A retry replays the effects that have begun, and so brings their results into the history.
+    const canRetry = isPassing || begun.length > 0 || this.#approved.failure !== undefined;
+    if (canRetry && this.#attempts < maxAttempts) throw error;
+    const cause = canRetry ? `${maxAttempts} attempts have failed, the last with ${error}` : String(error);
+    await this.#fail(cause, begun, !canRetry && !isFinal);
+  }
+
+  /** Throws if the outcome of a call is unknown, after it has made the wait visible. No model is called during the wait. */
+  async #awaitOperator(begun: BegunCall[]): Promise<void> {
+    const unknown = begun.filter(({ status }) => status === "unknown").map(({ toolCallId }) => toolCallId);
+    if (unknown.length === 0) return;
+    if (String(unknown) !== String(this.#turn.state.open?.unknown)) {
+      await this.#transcript.revert();
+      await this.#update({ attempts: 0, unknown });
+    }
+    const cause = this.#approved.failure ? `failed with ${this.#approved.failure.error}` : "has begun";
+    const message = `a tool call ${cause}, and its outcome is unknown; record it in the console, or with \`hawser effect resolve\``;
+    throw Object.assign(new Error(message), { transient: true });
+  }
+
+  /** Ends the answer with an error. `mayBeMessage` means that the user's message may be the cause, as an unsupported file is. */
+  async #fail(cause: string, begun: BegunCall[], mayBeMessage = false): Promise<void> {
+    this.#chat.log(`the answer failed, and will not be retried: ${scrub(cause)}`);
+    const results = begun.map(
+      ({ toolCallId, status }): UIMessageChunk => ({ type: "tool-output-error", toolCallId, errorText: lostResults[status] }),
+    );
+    const last: UIMessageChunk = { type: "error", errorText: "the answer failed; the worker's log has the cause" };
+    await this.#end("The answer failed.", last, results, mayBeMessage);
+  }
+
+  /** Saves the partial answer. If that is impossible, it ends the answer after its last saved step. */
+  async #end(reason: string, last: UIMessageChunk, results: UIMessageChunk[] = [], mayBeMessage = false): Promise<void> {
+    const save = async () => {
+      await this.#transcript.append(...results);
+      await this.#transcript.closeParts(reason);
+      const { state } = this.#turn;
+      const newest = state.messages.at(-1);
+      // Such a message would fail every later answer.
+      if (mayBeMessage && newest?.role === "user") state.rejected = [...(state.rejected ?? []), newest.id];
+      await this.#transcript.finish(last);
+    };
+    await save().catch((error) => {
+      if (!(error instanceof Unsavable)) throw error;
+      return save();
+    });
+  }
+}
+
+/** Converts a part of `streamText` to the chunk for the page, if it has one. It throws if the part reports a failure. */
+function chunkOf<TOOLS extends ToolSet>(part: TextStreamPart<TOOLS>): UIMessageChunk | undefined {
+  if (part.type === "error") throw part.error;
+  if (part.type === "abort") throw new Aborted(`streamText was aborted: ${part.reason}`);
+  // Do not retry: a provider that never sends the reason would be called, and paid, in every attempt.
+  if (part.type === "finish" && (part.finishReason === "error" || part.finishReason === "interrupted"))
+    throw new Error(`the model's response may be incomplete: its finish reason is ${part.rawFinishReason ?? "missing"}`);
+  const chunk = toUIMessageChunk(part, { sendStart: false, sendSources: true });
+  if (chunk?.type !== "tool-output-available") return chunk;
+  try {
+    return { ...chunk, output: JSON.parse(toJson(chunk.output) ?? "null") };
+  } catch {
+    const errorText = "The tool has run, but its result is not JSON. Do not repeat the call.";
+    return { type: "tool-output-error", toolCallId: chunk.toolCallId, dynamic: chunk.dynamic, errorText };
   }
 }

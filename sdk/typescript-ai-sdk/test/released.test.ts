@@ -25,6 +25,7 @@ const expected: Record<string, { lines: string[]; calls: string[] }> = {
   "killed-after-payment": { lines: paid, calls: [afterTool] },
   "killed-after-saved-payment": { lines: paid, calls: [afterTool] },
   "killed-in-second-step": { lines: ["track", 'track: "shipped"', 'Result: "shipped"'], calls: [afterTool] },
+  "no-result": { lines: ["refund", "refund: null", "Result: null"], calls: [afterTool] },
   "unknown-outcome": { lines: ["refund", 'refund: "found"', 'Result: "found"'], calls: [afterTool] },
 };
 

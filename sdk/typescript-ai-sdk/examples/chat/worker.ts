@@ -4,7 +4,7 @@
 // Answers the chats. Start any number of workers.
 
 import { createOpenAI } from "@ai-sdk/openai";
-import { HawserChats } from "@hawserdb/ai-sdk";
+import { HawserChats, savedSteps } from "@hawserdb/ai-sdk";
 import { convertToModelMessages, isStepCount, streamText, tool } from "ai";
 import { z } from "zod";
 
@@ -24,7 +24,7 @@ await new HawserChats().serve(async ({ messages, abortSignal, once }) =>
     abortSignal,
     maxRetries: 0, // Hawser retries
     onError: () => {}, // Hawser logs
-    stopWhen: isStepCount(5),
+    stopWhen: isStepCount(5 - savedSteps(messages)),
     toolApproval: { refund: "user-approval" },
     tools: {
       track: tool({ inputSchema: z.object({ order: z.number() }), execute: ({ order }) => `order ${order} has shipped` }),

@@ -1,0 +1,50 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Takes the next request of a chat from its inbox.
+
+import type { ServeTurn } from "hawserdb";
+import { toolCalls } from "./calls.js";
+import { answerId, type Command, type Input, type State, type Ticket } from "./format.js";
+import { type Transcript, Unsavable } from "./transcript.js";
+
+/** Opens or refuses the next request, and reports whether it has opened one. */
+export async function accept(turn: ServeTurn<State>, transcript: Transcript, log: (message: string) => void): Promise<boolean> {
+  const command = (await turn.receive())?.json<Command>();
+  if (!command || command.type === "stop") return false;
+  let errorText = refusal(turn.state, command);
+  try {
+    if (!errorText) await open(transcript, command);
+  } catch (error) {
+    if (!(error instanceof Unsavable)) throw error;
+    log(`a request was refused: ${error.message}`);
+    errorText = "the chat cannot be saved; the worker's log has the cause";
+  }
+  if (errorText) await transcript.refuse(command.id, errorText);
+  return !errorText;
+}
+
+/** Returns the reason why the input does not fit the history, or `undefined` if it fits. */
+function refusal(state: State, input: Input): string | undefined {
+  if (input.type === "message") {
+    const isKnown = state.messages.some(({ id }) => id === input.message.id || id === answerId(input.message));
+    return isKnown ? "the chat already has a message with this id; reload the chat" : undefined;
+  }
+  const asked = toolCalls(state).flatMap((call) => (call.state === "approval-requested" ? [call.approval.id] : []));
+  const given = input.approvals.map(({ approvalId }) => approvalId);
+  if (asked.length === given.length && asked.every((id) => given.includes(id))) return undefined;
+  return "the responses do not match the open approval requests; reload the chat, and respond to all of them";
+}
+
+async function open(transcript: Transcript, request: Input & Ticket): Promise<void> {
+  const { state } = transcript;
+  if (request.type === "message") {
+    await transcript.closeParts("The user sent another message instead.");
+    state.messages.push(request.message);
+    state.chunks = [];
+  }
+  state.open = { id: request.id, after: request.after, attempts: 1 };
+  if (request.type === "message") await transcript.append({ type: "start", messageId: answerId(request.message) });
+  else await transcript.append(...request.approvals);
+  await transcript.save();
+}
