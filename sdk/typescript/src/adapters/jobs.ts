@@ -8,6 +8,7 @@
 import { random } from "../base/bytes.js";
 import { hasCode } from "../base/errors.js";
 import { retryAfterMs } from "../base/transient.js";
+import { wakeLabels } from "../base/wake.js";
 import type { Hawser } from "../client/client.js";
 import type { Agent } from "../store/agent.js";
 import { sleep } from "../tasks/waits.js";
@@ -30,7 +31,28 @@ export interface Job<T> {
   due: number;
   /** The value passed to `add`. */
   payload: T;
+  /** The topic passed to `add`, if any. */
+  topic?: string | undefined;
 }
+
+/** Options for `Jobs.add`. */
+export interface AddOptions {
+  /** Identifies the job, so that it is queued only once at a time. */
+  key?: string | undefined;
+  /** The time in ms until the job is due. Default: 0. */
+  delay?: number;
+  /** Only a follower with this topic is offered the job. Default: the empty topic. */
+  topic?: string | undefined;
+  /** The tags of the job's agent. */
+  tags?: string[] | undefined;
+}
+
+/**
+ * Causes a call of `Jobs.take`, and resolves when that call has finished. It may instead return the
+ * ms after which the job is offered again. `beginWaiting` frees the job's slot until its result is
+ * called. The caller must bound the number of jobs that wait.
+ */
+export type Offer<T> = (name: string, job: Job<T>, beginWaiting: () => () => void) => Promise<void> | Promise<number | undefined>;
 
 /** Options for a queue. */
 export interface JobsOptions {
@@ -41,6 +63,8 @@ export interface JobsOptions {
   ttl?: number | undefined;
   /** The number of jobs that `follow` handles concurrently. Default: 100. */
   concurrency?: number | undefined;
+  /** The topic of the jobs that `follow` offers. Default: the empty topic. */
+  topic?: string | undefined;
   /** Called with each error that causes a retry. */
   onError: (error: unknown) => void;
 }
@@ -66,12 +90,12 @@ export class Jobs<T> {
    * Adds a job that is due in `delay` ms, and returns its id. If a job with the same `key` exists,
    * it returns that job's id.
    */
-  async add(payload: T, { key, delay = 0 }: { key?: string | undefined; delay?: number } = {}): Promise<string> {
+  async add(payload: T, { key, delay = 0, topic, tags }: AddOptions = {}): Promise<string> {
     const id = random(16);
     const agent = this.#hawser.agent(nameOf(this.#prefix, key ? `${key}.key` : id));
     for (;;) {
       try {
-        await save(agent, { id, attempt: 0, due: delay > 0 ? Date.now() + delay : 0, payload });
+        await this.#save(agent, { id, attempt: 0, due: delay > 0 ? Date.now() + delay : 0, payload, topic }, tags);
         return id;
       } catch (error) {
         if (!hasCode(error, "conflict")) throw error;
@@ -89,21 +113,27 @@ export class Jobs<T> {
   /**
    * Runs a job that `follow` has offered, unless it is locked, not due or deleted. If `work`
    * returns a number, the job is due again after that many ms. If `work` throws, the job is retried
-   * with exponential backoff from 1 s to 5 min.
+   * with exponential backoff from 1 s to 5 min. `check` is called before the attempt is counted.
+   * If `check` throws, the job stays unchanged and `take` throws the error.
    */
-  async take(name: string, work: (job: Job<T>) => Promise<number | undefined>): Promise<void> {
+  async take(
+    name: string,
+    work: (job: Job<T>) => Promise<number | undefined>,
+    check?: (job: Job<T>) => Promise<void>,
+  ): Promise<void> {
     if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is not a job in this queue`);
     const agent = this.#hawser.agent(name);
     const attempt = async () => {
       const job = await load<T>(agent);
       if (!job || job.due > Date.now()) return;
+      await check?.(job);
       job.attempt++;
-      await save(agent, job); // a worker that has lost the lock gets a conflict from now on
+      await this.#save(agent, job); // a worker that has lost the lock gets a conflict from now on
       const again = await work(decodeRow(encodeRow(job))).catch((error) => {
         this.#options.onError(error);
         return Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
       });
-      await (again === undefined ? agent.delete() : save(agent, { ...job, due: Date.now() + again }));
+      await (again === undefined ? agent.delete() : this.#save(agent, { ...job, due: Date.now() + again }));
     };
     try {
       await this.#hawser.lock(name, attempt, { timeout: 0, ttl: this.#options.ttl ?? defaultTtl });
@@ -117,40 +147,43 @@ export class Jobs<T> {
    * cause a call of `take`, in any process. `follow` survives cluster outages, and returns when all
    * calls of `offer` have finished. It needs a cluster of 0.3.0 or later.
    */
-  async follow(offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const { ttl = defaultTtl, concurrency = 100, onError } = this.#options;
-    const handle = (grant: Grant) =>
-      this.#visit(grant, offer).catch(async (error) => {
+  async follow(offer: Offer<T>, signal: AbortSignal): Promise<void> {
+    const { ttl = defaultTtl, concurrency = 100, topic, onError } = this.#options;
+    const handle = (grant: Grant, beginWaiting: () => () => void) =>
+      this.#visit(grant, offer, beginWaiting).catch(async (error) => {
         if (!signal.aborted) onError(error);
         // Keep occupying a concurrency slot, to spare a failing server.
         await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
         return 0; // a delay of 0 moves the job to the back of the queue
       });
-    await claimDue(this.#hawser, { prefix: this.#prefix, wakeLabel: "due", ttl, concurrency, signal, onError, handle });
+    const queue = { prefix: this.#prefix, wakeLabel: "due", topic, maxWaiting: Number.POSITIVE_INFINITY };
+    await claimDue(this.#hawser, { ...queue, ttl, concurrency, signal, onError, handle });
   }
 
   /**
    * Calls `offer` for a job that is due and not locked. Returns the ms until the job should be
    * checked again, or `undefined` if the job was changed or deleted.
    */
-  async #visit({ hold, version, failures }: Grant, offer: (name: string, job: Job<T>) => Promise<void>) {
+  async #visit({ hold, version, failures }: Grant, offer: Offer<T>, beginWaiting: () => () => void) {
     const agent = this.#hawser.agent(hold.name);
     const job = await load<T>(agent);
     if (!job) return undefined;
     if (job.due > Date.now()) return job.due - Date.now();
     const { holders } = (await this.#hawser.call("GET", `locks/${hold.name}`)).json() as { holders: unknown[] };
     if (holders.length > 0) return Math.min(recheck * 2 ** failures, hold.ttl);
-    await offer(hold.name, job);
+    const delay = await offer(hold.name, job, beginWaiting);
+    if (typeof delay === "number") return delay;
     return (await agent.newest())?.version === version.version ? pause : undefined;
+  }
+
+  #save(agent: Agent, job: Job<T>, tags?: string[]): Promise<unknown> {
+    const state = new TextEncoder().encode(`${encodeRow(job)}\n`);
+    const queue = job.topic && { ...wakeLabels(agent.name, { queue: this.#prefix, at: job.due }), "hawser.topic": job.topic };
+    return agent.save(state, { contentType: "application/jsonl", labels: { due: String(job.due), ...queue }, tags });
   }
 }
 
 async function load<T>(agent: Agent): Promise<Job<T> | undefined> {
   const state = await agent.load<Uint8Array | null>({ default: null });
   return state ? decodeRow(new TextDecoder().decode(state)) : undefined;
-}
-
-function save(agent: Agent, job: Job<unknown>): Promise<unknown> {
-  const state = new TextEncoder().encode(`${encodeRow(job)}\n`);
-  return agent.save(state, { contentType: "application/jsonl", labels: { due: String(job.due) } });
 }

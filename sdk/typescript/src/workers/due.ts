@@ -60,6 +60,10 @@ export interface DueOptions {
   prefix: string;
   /** A label that holds the wake time. Claims below a prefix with such a label do not fence writes. */
   wakeLabel?: string;
+  /** The topic from which to claim. Default: the empty topic. */
+  topic?: string | undefined;
+  /** The max number of handlers that wait without a slot. Default: 500, or `concurrency` if that is higher. */
+  maxWaiting?: number;
   ttl: number;
   concurrency: number;
   signal: AbortSignal | undefined;
@@ -83,7 +87,7 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
   const freeSlots = () => concurrency - running.size + asking.size;
   // After the answer, a handler continues without waiting for a slot: it may hold a lock that the other handlers need.
   const beginAsking = (hold: Hold) => {
-    const limit = Math.max(maxAsking, concurrency);
+    const limit = options.maxWaiting ?? Math.max(maxAsking, concurrency);
     if (!asking.has(hold) && asking.size >= limit) {
       const detail = `${limit} steps of this worker already wait for answers; a retry of the step gets its answer`;
       throw new HawserError({ code: "unavailable", retry: "backoff", detail });
@@ -139,12 +143,14 @@ export async function claimDue(db: LeaseConnection, options: DueOptions): Promis
  */
 export async function claimOnce(
   db: LeaseConnection,
-  { prefix, wakeLabel, ttl, signal }: Pick<DueOptions, "prefix" | "wakeLabel" | "ttl"> & { signal?: AbortSignal | undefined },
+  options: Pick<DueOptions, "prefix" | "wakeLabel" | "topic" | "ttl"> & { signal?: AbortSignal | undefined },
   count: number,
   only?: { topics: string[]; wait: number },
 ): Promise<Grant[]> {
+  const { prefix, wakeLabel, ttl, signal } = options;
   const wait = only?.wait ?? longPoll;
-  const queues = only?.topics.map((topic) => ({ topic }));
+  const topics = only?.topics ?? (options.topic ? [options.topic] : undefined);
+  const queues = topics?.map((topic) => ({ topic }));
   const leases = Array.from({ length: Math.min(count, maxClaims) }, () => random(16));
   const request = {
     prefix,
