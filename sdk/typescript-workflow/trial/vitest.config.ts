@@ -4,5 +4,5 @@
 import { defineConfig } from "vitest/config";
 
 export default defineConfig({
-  test: { include: ["*.test.ts"], testTimeout: 300_000, hookTimeout: 300_000, fileParallelism: false },
+  test: { globalSetup: "setup.ts", include: ["*.test.ts"], testTimeout: 300_000, hookTimeout: 300_000, fileParallelism: false },
 });
