@@ -5,6 +5,7 @@
 
 import { Chat } from "@ai-sdk/react";
 import { DefaultChatTransport, getToolName, isToolUIPart, type UIMessage } from "ai";
+import type { Hawser } from "hawserdb";
 import type { HawserChats } from "../src/index.js";
 
 export type Page = Chat<UIMessage>;
@@ -35,4 +36,10 @@ export function lines(messages: UIMessage[]): string[] {
       const result = part.state === "output-available" ? JSON.stringify(part.output) : (part.errorText ?? part.state);
       return [`${getToolName(part)}: ${result}`];
     });
+}
+
+/** Returns the items that the console lists as waiting for a person, for one agent. */
+export async function waiting(hawser: Hawser, agent: string): Promise<{ kind: string; id: string; text: string }[]> {
+  const answer = await hawser.call("GET", "waiting", { query: { prefix: agent } });
+  return (answer.json() as { waiting: never[] }).waiting;
 }

@@ -1,0 +1,318 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Every request ends after a bounded number of model calls, and a wait for a person is visible.
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { after, describe, type TestContext, test } from "node:test";
+import { APICallError, convertToModelMessages, isStepCount, streamText, tool } from "ai";
+import { MockLanguageModelV4 } from "ai/test";
+import { type EffectOptions, Hawser } from "hawserdb";
+import { startServer } from "hawserdb/testing";
+import { z } from "zod";
+import type { State } from "../src/format.js";
+import { HawserChats } from "../src/index.js";
+import { eventually } from "./faults.js";
+import { finish, type ModelPart, type Prompt, streamOf, text } from "./model.js";
+import { approve, lines, load, type Page, waiting } from "./page.js";
+
+const server = await startServer();
+after(() => server.stop());
+
+const failed = /the answer failed/;
+const unavailable = () => new APICallError({ message: "injected", url: "", requestBodyValues: {}, statusCode: 503 });
+
+/** An application with one chat, in a namespace of its own. A test replaces its behaviour. */
+class Application {
+  readonly namespace = crypto.randomUUID();
+  readonly hawser = new Hawser({ url: server.url, namespace: this.namespace });
+  readonly chats = new HawserChats({ hawser: this.hawser });
+  readonly agent = this.chats.agent("a");
+  readonly calls = { respond: 0, model: 0, pay: 0 };
+  readonly prompts: Prompt[] = [];
+  /** Replaces the model's next responses. */
+  readonly responses: (() => AsyncIterator<ModelPart> | Iterator<ModelPart>)[] = [];
+  pay: () => unknown = () => "paid";
+  options: EffectOptions = {};
+  /** Returns further arguments of `streamText`. */
+  settings: () => object = () => ({});
+  note = "";
+
+  /** Starts the worker, and returns the chat's page. */
+  start(t: TestContext): Promise<Page> {
+    const stop = new AbortController();
+    const serving = this.chats.serve(
+      async ({ messages, abortSignal, once }) => {
+        this.calls.respond++;
+        const pay = () => ++this.calls.pay && this.pay();
+        const refund = tool({ inputSchema: z.looseObject({}), execute: (_, call) => once(call.toolCallId, pay, this.options) });
+        return streamText({
+          model: new MockLanguageModelV4({ doStream: async (call) => this.#model(call.prompt, call.abortSignal) }),
+          messages: await convertToModelMessages(messages),
+          abortSignal,
+          maxRetries: 0,
+          onError: () => {},
+          stopWhen: isStepCount(5),
+          tools: { refund },
+          toolApproval: { refund: "user-approval" },
+          ...this.settings(),
+        });
+      },
+      { signal: stop.signal, ttl: 60_000, grace: 0, log: () => {} },
+    );
+    t.after(() => Promise.all([stop.abort(), serving]));
+    return load(this.chats, "a");
+  }
+
+  #model(prompt: Prompt, signal: AbortSignal | undefined) {
+    signal?.throwIfAborted();
+    this.calls.model++;
+    this.prompts.push(prompt);
+    const input = JSON.stringify({ order: 17, note: this.note || undefined });
+    const parts: ModelPart[] =
+      Object(prompt.at(-1)?.content[0]).text === "refund"
+        ? [{ type: "tool-call", toolCallId: "call", toolName: "refund", input }, finish("tool-calls")]
+        : [...text("Done"), finish("stop")];
+    return { stream: streamOf(this.responses.shift()?.() ?? parts.values()) };
+  }
+
+  /** Returns the texts that the console lists for the chat, by kind. */
+  async waiting(): Promise<Record<string, string>> {
+    return Object.fromEntries((await waiting(this.hawser, this.agent.name)).map(({ kind, text }) => [kind, text]));
+  }
+
+  /** Checks that the page and the history have the lines, and that the chat answers another message. */
+  async continues(page: Page, ...expected: string[]): Promise<void> {
+    assert.deepEqual(lines(page.messages), expected);
+    await page.sendMessage({ text: "next" });
+    assert.ifError(page.error);
+    assert.deepEqual(lines(await this.chats.messages("a")), [...expected, "next", "Done"]);
+  }
+
+  /** Stores the chat as if workers had crashed in `attempts` attempts to answer its first message. */
+  async crashed(attempts: number): Promise<void> {
+    const state: State = {
+      messages: [{ id: "m", role: "user", parts: [{ type: "text", text: "one" }] }],
+      chunks: [{ type: "start", messageId: "m-answer" }],
+      open: { id: "request", attempts },
+    };
+    await this.agent.save(state, { wake: { queue: "chats", at: 0 } });
+  }
+}
+
+describe("a request ends", { concurrency: true }, () => {
+  test("at a timeout of streamText, without a retry", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    app.settings = () => ({ timeout: app.calls.respond === 1 ? { chunkMs: 10 } : {} });
+    app.responses.push(async function* () {
+      yield* text("").slice(0, 1);
+      yield { type: "tool-input-start", id: "b", toolName: "refund" };
+      yield { type: "tool-input-delta", id: "b", delta: "{" };
+      await new Promise(() => {});
+    });
+    await page.sendMessage({ text: "one" });
+    assert.match(String(page.error), failed);
+    assert.equal(app.calls.model, 1);
+    await page.sendMessage({ text: "two" });
+    assert.match(JSON.stringify(app.prompts.at(-1)), /"one".*"two"/);
+  });
+
+  test("with the result of a payment that outlasts a timeout", async (t) => {
+    const [app, timeout] = [new Application(), new AbortController()];
+    const page = await app.start(t);
+    await page.sendMessage({ text: "refund" });
+    app.settings = () => (app.calls.respond === 2 ? { abortSignal: timeout.signal } : {});
+    app.pay = async () => {
+      timeout.abort(new DOMException("too slow", "TimeoutError"));
+      await app.agent.show();
+      return "paid";
+    };
+    await approve(page);
+    await app.continues(page, "refund", 'refund: "paid"', "Done");
+    assert.equal(app.calls.pay, 1);
+  });
+
+  test("if the result of a payment is not JSON", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    const response: Record<string, unknown> = {};
+    response.request = { response };
+    app.pay = () => response;
+    await page.sendMessage({ text: "refund" });
+    await approve(page);
+    assert.match(String(page.error), failed);
+    assert.deepEqual(app.calls, { respond: 2, model: 1, pay: 1 });
+    await app.continues(page, "refund", "refund: The tool has run, but its result is not JSON. Do not repeat the call.");
+  });
+
+  test("if a payment that may be retried always fails", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    app.options = { onUnknown: "retry" };
+    app.pay = () => Promise.reject(new Error("status 400"));
+    await page.sendMessage({ text: "refund" });
+    await approve(page);
+    assert.match(String(page.error), failed);
+    assert.deepEqual(app.calls, { respond: 6, model: 1, pay: 5 });
+    await app.continues(page, "refund", "refund: The call failed, and it is unknown whether it has taken effect.");
+  });
+
+  test("if once gets invalid options", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    app.options = { description: "x".repeat(300) };
+    await page.sendMessage({ text: "refund" });
+    await approve(page);
+    assert.deepEqual(app.calls, { respond: 2, model: 2, pay: 0 });
+    assert.match(String(lines(page.messages)[1]), /description/);
+  });
+
+  test("if the application throws before an approved tool", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    await page.sendMessage({ text: "refund" });
+    app.settings = () => (app.calls.respond === 2 ? assert.fail("a bug") : {});
+    await approve(page);
+    assert.match(String(page.error), failed);
+    await app.continues(page, "refund", "refund: The answer failed.");
+    assert.equal(app.calls.pay, 0);
+  });
+
+  test("if the model's parts do not fit together", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    const orphan: ModelPart = { type: "tool-result", toolCallId: "none", toolName: "search", result: "found" };
+    app.responses.push(() => [orphan, finish("stop")].values());
+    await page.sendMessage({ text: "one" });
+    assert.ok(page.error);
+    await app.continues(page, "one");
+    assert.equal(app.calls.model, 2);
+  });
+
+  test("if the answer exceeds the namespace's quota", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    await page.sendMessage({ text: "one" });
+    await app.hawser.call("PUT", "limits", { body: JSON.stringify({ bytes: 200_000 }) });
+    const large = randomBytes(300_000);
+    const probe = app.hawser.agent("probe");
+    const isLimited = () =>
+      probe.save(large).then(
+        () => probe.delete({ purge: true }),
+        ({ code }) => code,
+      );
+    await eventually(isLimited, "storage_full");
+    app.responses.push(() => [...text(large.toString("base64")), finish("stop")].values());
+    await page.sendMessage({ text: "two" });
+    assert.match(String(page.error), failed);
+    assert.equal(app.calls.model, 2);
+    assert.deepEqual(lines(page.messages), ["one", "Done", "two"]);
+  });
+
+  test("without a model call after five crashes", async (t) => {
+    const app = new Application();
+    await app.crashed(5);
+    const page = await app.start(t);
+    await page.resumeStream();
+    assert.match(String(page.error), failed);
+    assert.equal(app.calls.model, 0);
+    await app.continues(page, "one");
+  });
+
+  test("with an answer after four crashes and further refusals", async (t) => {
+    const app = new Application();
+    await app.crashed(4);
+    const counted: unknown[] = [];
+    async function* refuse(): AsyncGenerator<ModelPart> {
+      counted.push((await app.chats.agent("a").load<State>()).open?.attempts); // a crash here would count
+      yield { type: "error", error: unavailable() };
+    }
+    app.responses.push(refuse, refuse);
+    const page = await app.start(t);
+    await page.resumeStream();
+    assert.deepEqual(counted, [5, 5]);
+    await app.continues(page, "one", "Done");
+  });
+});
+
+test("a chat with a full stream answers, resumes and refuses", async (t) => {
+  const app = new Application();
+  const fill = (size: number) =>
+    app.hawser.run(
+      app.agent.name,
+      async (turn) => {
+        for (;;) {
+          await turn.stream("x".repeat(size));
+          if (size < 60_000) await turn.save(); // one value in each append
+        }
+      },
+      { start: {}, ttl: 60_000 },
+    );
+  await app.chats.agent("a").save({ messages: [], chunks: [] });
+  for (const size of [60_000, 20_000, 1000, 30]) await assert.rejects(fill(size), { code: "storage_full" });
+  const page = await app.start(t);
+  const [long, gate] = ["y".repeat(40_000), Promise.withResolvers<void>()];
+  app.responses.push(async function* () {
+    yield* text("short ", long);
+    await gate.promise;
+    yield finish("stop");
+  });
+  const first = page.sendMessage({ text: "one" });
+  await eventually(() => app.calls.model, 1);
+  const message = { id: "m", role: "user", parts: [{ type: "text", text: "two" }] };
+  await (await app.chats.send("a", { messages: [message] })).body?.cancel();
+  const other = await load(app.chats, "a");
+  const resumed = other.resumeStream();
+  await eventually(() => other.status === "ready", false);
+  gate.resolve();
+  await Promise.all([first, resumed]);
+  assert.deepEqual(lines(page.messages), ["one", `short ${long}`]);
+  assert.deepEqual(lines(other.messages), ["one", `short ${long}`, "two", "Done"]);
+  assert.equal(app.calls.model, 2);
+
+  assert.match(await (await app.chats.send("a", { messages: [message] })).text(), /already has a message with this id/);
+});
+
+describe("a wait for a person is visible", { concurrency: true }, () => {
+  test("for an approval, until the user responds", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    app.note = `\u0085 password=hunter22 ${"é".repeat(500)}`;
+    await page.sendMessage({ text: "refund" });
+    const asked = /^Approve refund \{"order":17,"note":" +password=\[hidden\] é+\.\.\.\?$/;
+    assert.match(String((await app.waiting()).question), asked);
+    await app.chats.stop("a"); // its step saves another version
+    await eventually(() => app.chats.agent("a").receive({ timeout: 0 }), undefined);
+    assert.match(String((await app.waiting()).question), asked);
+    await approve(page);
+    await app.continues(page, "refund", 'refund: "paid"', "Done");
+    assert.deepEqual(await app.waiting(), {});
+  });
+
+  test("for an unknown outcome, until an operator records it as plain text", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    app.pay = () => Promise.reject(unavailable());
+    await page.sendMessage({ text: "refund" });
+    const sent = approve(page);
+    const question = 'Did refund {"order":17} take effect? The chat waits until an operator records the outcome.';
+    const shown = ["refund", "refund: approval-responded", question];
+    await eventually(() => lines(page.messages), shown);
+    await eventually(() => app.waiting(), { effect: 'refund {"order":17}', question });
+    const reloaded = await load(app.chats, "a");
+    const resumed = reloaded.resumeStream();
+    await eventually(() => lines(reloaded.messages), shown);
+    assert.deepEqual(app.calls, { respond: 2, model: 1, pay: 1 });
+
+    const id = Object(page.lastMessage?.parts[1]).approval.id;
+    const body = JSON.stringify({ id, state: "done", reason: "statement", result: "receipt 7", force: true });
+    await app.hawser.call("POST", `resolve/${app.agent.name}`, { body });
+    await Promise.all([sent, resumed]);
+    for (const each of [page, reloaded])
+      assert.deepEqual(JSON.parse(JSON.stringify(each.messages)), await app.chats.messages("a"));
+    await app.continues(page, "refund", 'refund: "receipt 7"', "Done");
+    assert.deepEqual(await app.waiting(), {});
+  });
+});
