@@ -52,7 +52,7 @@ CRASHES = ["kill", "kill", "kill", "pause", "pause", "drain"]
 
 def generate(rng: random.Random) -> Plan:
     """Return a random plan."""
-    return _Generator(rng).plan()
+    return Generator(rng).plan()
 
 
 def walk(parts: list[Part], *, into_parallel: bool = True) -> Iterator[Part]:
@@ -72,7 +72,9 @@ def root_nodes(blocks: list[Part]) -> Iterator[str]:
             yield block["name"]
 
 
-class _Generator:
+class Generator:
+    """Draws one plan. The subject ``server`` extends its graphs."""
+
     def __init__(self, rng: random.Random) -> None:
         self._rng, self._numbers = rng, itertools.count(1)
         self._streams = rng.random() < 0.55

@@ -40,6 +40,13 @@ class Outage(Exception):
     """A failure that no policy retries."""
 
 
+class Halt(BaseException):
+    """Ends a run of the reference at a call, even inside a node that catches every Exception."""
+
+
+FAILURES = {"outage": Outage, "flaky": ConnectionError, "halt": Halt, "exit": SystemExit}
+
+
 def texts(messages: Sequence[BaseMessage]) -> list[str]:
     """Describe messages without their random ids."""
     return [f"{message.type}: {message.text}" for message in messages]
@@ -58,23 +65,28 @@ def last_answer(messages: Sequence[BaseMessage]) -> list[BaseMessage]:
 def _call(name: str, messages: Sequence[BaseMessage], flags: dict[str, bool]) -> dict[str, Any]:
     config = get_config()
     given = config["configurable"]
+    context = get_runtime().context
     seen = {
         "thread_id": str(given["thread_id"]),
-        "context": get_runtime().context,
+        "context": getattr(context, "__dict__", context),
+        "context_type": type(context).__name__,
+        "caller": given.get("langgraph_auth_user_id"),
+        "factory": [tag for tag in config.get("tags", []) if tag.startswith("built ")],
         "configurable": {key: given[key] for key in KEYS if key in given},
         "metadata": {key: config["metadata"][key] for key in KEYS if key in config["metadata"]},
         "recursion_limit": config.get("recursion_limit"),
         "durability": given.get("__pregel_durability"),
     }
     root = {"checkpoint": given["checkpoint_map"][""], "task": given["checkpoint_ns"].partition(":")[0]}
-    return (
-        {"type": "call", "name": name, "input": texts(messages), "config": seen, "is_takeover": not IN_REQUEST.get()} | root | flags
-    )
+    namespace = given["checkpoint_ns"].rpartition("|")[0]
+    innermost = {"graph": namespace, "step": given["checkpoint_map"].get(namespace)}
+    call = {"type": "call", "name": name, "input": texts(messages), "config": seen, "is_takeover": not IN_REQUEST.get()}
+    return call | root | innermost | flags
 
 
 def _number(response: dict[str, Any]) -> int:
     if response["failure"]:
-        raise (Outage if response["failure"] == "outage" else ConnectionError)("the world has failed this call")
+        raise FAILURES[response["failure"]]("the world has failed this call")
     return response["number"]
 
 

@@ -48,7 +48,7 @@ RETRY = "RetryPolicy(initial_interval=0.01, backoff_factor=1, jitter=False, max_
 def sources(plan: Plan) -> dict[str, str]:
     """Return the module of each version."""
     blocks, names = copy.deepcopy(plan["graph"]), dict[str, str]()
-    modules = [_Module(plan, names).render(blocks)]
+    modules = [Module(plan, names).render(blocks)]
     for event in plan["events"]:
         if event["kind"] == "deploy":
             version = len(modules)
@@ -59,12 +59,14 @@ def sources(plan: Plan) -> dict[str, str]:
                 blocks.insert(
                     place, {"kind": "node", "name": f"added{version}", "body": [{"kind": "say", "name": f"new{version}"}]}
                 )
-            modules.append(_Module(plan, names).render(blocks))
+            modules.append(Module(plan, names).render(blocks))
     return {f"v{version}/app.py": text for version, text in enumerate(modules)}
 
 
-class _Module:
+class Module:
     """One version of the program. ``names`` has the new names of the nodes that a deploy has renamed."""
+
+    imports, middleware = IMPORTS, MIDDLEWARE
 
     def __init__(self, plan: Plan, names: dict[str, str]) -> None:
         self._plan, self._names = plan, names
@@ -74,22 +76,32 @@ class _Module:
     def render(self, blocks: list[Part]) -> str:
         plan = self._plan
         options = "checkpointer=saver" + ", cache=InMemoryCache()" * any(part.get("cache") for part in walk(blocks))
-        context = ", context_schema=Context" * any("context" in event for event in plan["events"])
+        context = self._context_argument()
         if len(blocks) == 1 and blocks[0]["kind"] == "agent":
             result = f"create_agent({self._agent(blocks[0])}{context}, {options})"
         else:
-            self._builder("builder", f"State{context}", blocks)
+            self._builder("builder", f"{self._state_arguments()}{context}", blocks)
             nodes = {part["name"] for part in walk(blocks)}
             for side in ("before", "after"):
                 if names := [self._names.get(name, name) for name in plan.get(side, []) if name in nodes]:
                     options += f", interrupt_{side}={names!r}"
             result = f"builder.compile({options})"
         self._definitions.append(f"def build(saver):\n    return {result}")
-        text = "\n\n\n".join(self._definitions)
+        text = "\n\n\n".join([*self._definitions, *self._exports()])
         text = text.replace("~", "await " if plan.get("async") else "").replace("^", "a" if plan.get("async") else "")
         words = set("".join(letter if letter.isalnum() or letter == "_" else " " for letter in text).split())
-        used = {module: [name for name in names if name in words] for module, names in IMPORTS.items()}
+        used = {module: [name for name in names if name in words] for module, names in self.imports.items()}
         return "".join(f"from {module} import {', '.join(names)}\n" for module, names in used.items() if names) + f"\n\n{text}\n"
+
+    def _exports(self) -> list[str]:
+        """Return the definitions that follow ``build``."""
+        return []
+
+    def _state_arguments(self) -> str:
+        return "State"
+
+    def _context_argument(self) -> str:
+        return ", context_schema=Context" * any("context" in event for event in self._plan["events"])
 
     def _builder(self, name: str, schema: str, blocks: list[Part]) -> None:
         lines: list[str] = []
@@ -123,12 +135,18 @@ class _Module:
                 targets = first
             else:
                 node = f'"{self._names.get(name, name)}"'
-                policy = f", retry_policy={RETRY}" * ("retry" in block)
-                policy += ', cache_policy=CachePolicy(key_func=lambda state: topic(state["messages"]))' * ("cache" in block)
-                self._define(block)
-                edges = [f"{builder}.add_edge({node}, {target})" for target in targets]
-                lines[:0] = [f"{builder}.add_node({node}, {name}{policy})", *edges]
+                edges = [f"{builder}.add_edge({node}, {target})" for target in self._add(block, targets)]
+                lines[:0] = [f"{builder}.add_node({node}, {name}{self._node_options(block)})", *edges]
                 targets = [node]
+        return targets
+
+    def _node_options(self, block: Part) -> str:
+        options = f", retry_policy={RETRY}" * ("retry" in block)
+        return options + ', cache_policy=CachePolicy(key_func=lambda state: topic(state["messages"]))' * ("cache" in block)
+
+    def _add(self, block: Part, targets: list[str]) -> list[str]:
+        """Define a block that leads to ``targets``, and return the targets that need an edge."""
+        self._define(block)
         return targets
 
     def _define(self, block: Part) -> None:
@@ -152,15 +170,19 @@ class _Module:
         """Define the tool and the middleware of an agent, and return the arguments of ``create_agent``."""
         name, tool = block["name"], f"{block['name']}_tool" * ("tool" in block)
         if tool:
-            self._function(f"{tool}()", ['"""Look up an order."""', f'~^report("{tool}", [])', 'return "found"'])
+            self._tool(tool, block)
         for part in block["body"]:
             if part["kind"] == "guardrail":
                 blocked = f'AIMessage("<written by {part["name"]}>", id=old.id)'
                 lines = ['old = state["messages"][-1]', f'return None if old.tool_calls else {{"messages": [{blocked}]}}']
                 self._function(f"{part['name']}(state, runtime)", lines, "@after_model\n")
-        middleware = ", ".join(MIDDLEWARE[part["kind"]].format(name=part["name"], agent=name) for part in block["body"])
+        parts = [part for part in block["body"] if part["kind"] in self.middleware]
+        middleware = ", ".join(self.middleware[part["kind"]].format(name=part["name"], agent=name) for part in parts)
         private = ", is_private=True" * any(part["kind"] == "pii" for part in block["body"])
         return f'Model(name="{name}", tool="{tool}"{private}), [{tool}], middleware=[{middleware}]'
+
+    def _tool(self, name: str, agent: Part) -> None:
+        self._function(f"{name}()", ['"""Look up an order."""', f'~^report("{name}", [])', 'return "found"'])
 
     def _function(self, signature: str, lines: list[str], decorator: str = "") -> None:
         self._definitions.append("\n    ".join([f"{decorator}{self._def} {signature}:", *lines]))

@@ -1,16 +1,15 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The graphs of the subject ``graphs`` on two processes of the LangGraph server, compared with runs on InMemorySaver."""
+"""Generated projects with two users on two processes of the LangGraph server, compared with plain LangGraph. See README.md."""
 
 from __future__ import annotations
 
 import importlib
-import json
 from typing import TYPE_CHECKING
 
-from model.graphs import source
 from model.server.grammar import OPTIONAL, generate
+from model.server.project import sources
 
 if TYPE_CHECKING:
     from model.plans import Plan
@@ -19,14 +18,10 @@ if TYPE_CHECKING:
 __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]
 
 
-def sources(plan: Plan) -> dict[str, str]:
-    module = source.sources(plan)["v0/app.py"] + "\n\ngraph = build(None)\n"
-    return {"app.py": module, "langgraph.json": json.dumps({"graphs": {"chat": "./app.py:graph"}})}
-
-
 def prepare() -> None:
     """Import the server and LangChain once. Plans and their servers are forked."""
-    for name in ("model.server.player", "langchain.agents", "langchain.agents.middleware", "uvicorn.protocols.http.auto", "uvloop"):
+    names = ["model.server.player", "hawserdb.langgraph.server._command", "uvicorn.protocols.http.auto", "uvloop"]
+    for name in [*names, "langchain.agents", "langchain.agents.middleware", "langchain.tools"]:
         importlib.import_module(name)
 
 

@@ -5,54 +5,76 @@
 
 from __future__ import annotations
 
-import contextlib
 import gc
 import http.client
 import itertools
-import json
 import os
 import re
 import signal
+import sys
+import threading
 from collections.abc import Callable
-from typing import Any
 
-from hawserdb.langgraph.server._command import listen
+from hawserdb.langgraph.__main__ import main
 from model.graphs.grammar import Part
 from model.graphs.server import Server
 from model.invariants import Invariant, Violation
 from model.node import HOST, TIMEOUT
 from model.stage import Stage
 
-JSON = {"Content-Type": "application/json"}
+TTL = 2  # seconds
 
 
 def _serve(settings: Part) -> None:
     gc.freeze()  # a collection would copy the memory of the parent
-    os.environ["HAWSER_URL"] = settings.pop("url")
-    os._exit(listen(HOST, 0, **settings))
+    os.environ.update(settings["environment"])
+    sys.argv = ["hawserdb.langgraph", "serve", *settings["flags"]]
+    try:
+        main()
+    except SystemExit as error:
+        threading._shutdown()  # at its exit, Python waits for the threads of sync nodes
+        os._exit(error.code if isinstance(error.code, int) else 1)
 
 
 class Deployment:
-    """Forks ``size`` processes, each of which waits for its settings."""
+    """Forks ``size`` processes, each of which waits for its settings. ``flags`` are further flags of ``serve``."""
 
-    def __init__(self, stage: Stage, size: int, ttl: int) -> None:
-        self._stage, self._ttl, self._turns = stage, ttl, itertools.count()
+    def __init__(self, stage: Stage, size: int, flags: list[str]) -> None:
+        self._stage, self._flags, self._turns = stage, flags, itertools.count()
         self._spares = [Server(f"server{number}", stage.folder, _serve) for number in range(size)]
         self.servers = {server.pid: server for server in self._spares}
         self.ports: dict[Server, int] = {}  # of the processes that receive requests
         self.paused: list[Server] = []
 
-    def until(self, what: str, is_reached: Callable[[], object]) -> None:
-        self._stage.until(lambda: None if is_reached() else Violation(Invariant.PROGRESS, "stuck", what))
+    def check(self) -> None:
+        """Raise a violation if a process has ended although the plan has not signalled it."""
+        for server in list(self.ports):
+            if server.code is not None:
+                raise Violation(Invariant.ISOLATION, "exit", f"{server.name} has exited:\n{server.output()[-1500:]}")
 
-    def start(self) -> None:
-        """Start a process, and wait until it listens."""
+    def until(self, what: str, is_reached: Callable[[], object]) -> None:
+        def pending() -> Violation | None:
+            self.check()
+            return None if is_reached() else Violation(Invariant.PROGRESS, "stuck", what)
+
+        self._stage.until(pending)
+
+    def launch(self, **environment: str) -> Server:
+        """Start a process, and wait until it listens or exits."""
         stage, server = self._stage, self._spares.pop(0)
-        settings = {"url": stage.node.url, "config": str(stage.folder / "langgraph.json"), "ttl": self._ttl}
+        flags = ["--host", HOST, "--port", "0", "--ttl", str(TTL), "--config", str(stage.folder / "langgraph.json")]
+        settings = {"environment": {"HAWSER_URL": stage.node.url, **environment}, "flags": [*flags, *self._flags]}
         with stage.lock:
             server.inbox.append(settings)
             stage.lock.notify_all()
-        self.until(f"{server.name} does not listen", lambda: "CTRL+C" in server.output())
+        self.until(f"{server.name} does not listen", lambda: "CTRL+C" in server.output() or server.code is not None)
+        return server
+
+    def start(self) -> None:
+        """Start a process that receives requests."""
+        server = self.launch()
+        if server.code is not None:
+            raise Violation(Invariant.PROGRESS, "start", f"{server.name} does not start:\n{server.output()[-1500:]}")
         self.ports[server] = int(re.findall(r"running on \S+:(\d+)", server.output())[0])
 
     def crash(self, server: Server, kind: str) -> None:
@@ -79,21 +101,13 @@ class Deployment:
             self.join(server)
 
     def join(self, server: Server) -> None:
-        self.until(f"{server.name} does not exit with code 0", lambda: server.code == 0)
+        self.until(f"{server.name} does not exit", lambda: server.code is not None)
+        if server.code:
+            raise Violation(Invariant.PROGRESS, "stop", f"{server.name} exits with {server.code}:\n{server.output()[-1500:]}")
 
     def connection(self, timeout: float = TIMEOUT) -> http.client.HTTPConnection:
         ports = list(self.ports.values())
         return http.client.HTTPConnection(HOST, ports[next(self._turns) % len(ports)], timeout=timeout)
-
-    def call(self, path: str, body: Part | None = None, status: int = 200) -> Any:
-        """Return the response to a request. Raise a violation if its status differs, where 200 stands for any success."""
-        with contextlib.closing(self.connection()) as connection:
-            connection.request(*(("GET", path, None) if body is None else ("POST", path, json.dumps(body))), JSON)
-            response = connection.getresponse()
-            text = response.read().decode()
-        if status != (200 if response.status < 300 else response.status):
-            raise Violation(Invariant.TURNS, "status", f"{path} with {body} returns {response.status}, not {status}: {text}")
-        return json.loads(text or "null")
 
     def close(self) -> None:
         for server in self.servers.values():

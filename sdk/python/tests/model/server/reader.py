@@ -17,32 +17,29 @@ from model.graphs.application import View
 from model.graphs.grammar import Part
 from model.graphs.kit import SECRET
 from model.invariants import Invariant, Violation
-from model.server.deployment import JSON, Deployment
+from model.server.states import messages_of, text_of
+from model.server.users import User
 
 SILENCE, RETRY = 15, 0.05  # seconds before a reader leaves a process without heartbeats, and before it reconnects
 CHANNELS = ["values", "messages", "lifecycle", "input"]
 STALE = 9999  # the world's response to a paused worker, which a model includes in its text
 
 
-def _text(message: Part) -> str:
-    content = message["content"]
-    return content if isinstance(content, str) else "".join(block.get("text", "") for block in content)
-
-
 class Reader(threading.Thread):
     """A client that reconnects after its last event. ``since`` is None in the run protocol."""
 
-    def __init__(self, deployment: Deployment, thread: str, run_id: str, since: int | None) -> None:
+    def __init__(self, user: User, thread: str, run_id: str, since: int | None) -> None:
         super().__init__(daemon=True)
-        self._deployment, self._path, self._run_id = deployment, f"/threads/{thread}", run_id
+        self._user, self._path, self._run_id = user, f"/threads/{thread}", run_id
         self._subscribes, self._seq = since is not None, since or 0
         self._events = collections.defaultdict[str, list](list)  # the data of the root graph's events, by their names
-        self._connection, self._has_ended = deployment.connection(), threading.Event()
+        self._received = bytearray()
+        self._connection, self._has_ended = user.deployment.connection(), threading.Event()
         self.start()
 
     def run(self) -> None:
         while not self._has_ended.wait(RETRY):
-            self._connection = self._deployment.connection(SILENCE)
+            self._connection = self._user.deployment.connection(SILENCE)
             with contextlib.closing(self._connection), contextlib.suppress(OSError, http.client.HTTPException):
                 self._read()
                 return
@@ -58,16 +55,22 @@ class Reader(threading.Thread):
             self.reconnect()
             self.join(RETRY)
 
+    def inspect(self) -> None:
+        """Search all received bytes for the other user's secret."""
+        self._user.inspect(f"the stream of run {self._run_id}", self._received.decode(errors="replace"))
+
     def _read(self) -> None:
         if self._subscribes:
             body = json.dumps({"channels": CHANNELS, "since": self._seq})
-            self._connection.request("POST", f"{self._path}/stream/events", body, JSON)
+            self._connection.request("POST", f"{self._path}/stream/events", body, self._user.headers)
         else:
-            self._connection.request("GET", f"{self._path}/runs/{self._run_id}/stream", headers={"Last-Event-ID": self._seq})
+            headers = {**self._user.headers, "Last-Event-ID": str(self._seq)}
+            self._connection.request("GET", f"{self._path}/runs/{self._run_id}/stream", headers=headers)
         response, rest = self._connection.getresponse(), b""
         if response.status == http.HTTPStatus.SERVICE_UNAVAILABLE:
             raise ConnectionError
         while not self._has_ended.is_set() and (data := response.read1()):
+            self._received += data
             *frames, rest = (rest + data).split(b"\n\n")
             for frame in frames:
                 if not frame.startswith(b":"):
@@ -97,18 +100,17 @@ class Reader(threading.Thread):
         require(f"event {STALE}" not in str(events), "stale", "the reader has the text of a former worker")
         require("pii" in kinds or SECRET not in str(events), "private", "the reader has the text of a private model")
         if is_complete or not (has_failed or "parallel" in kinds):  # a state includes the finished tasks of an open step
-            shown = [f"{message['type']}: {_text(message)}" for state in states[-1:] for message in state]
+            shown = messages_of({"messages": states[-1]}) if states else []
             require(shown == view.messages, "text", f"the reader shows {shown}")
         if not self._subscribes:
-            tokens = collections.Counter((each["id"], _text(each)) for each, _ in events["messages"] if "Chunk" in each["type"])
+            tokens = collections.Counter((each["id"], text_of(each)) for each, _ in events["messages"] if "Chunk" in each["type"])
             repeated = [text for (_, text), count in tokens.items() if text and count > 1]
             require(not repeated, "repeated", f"the reader has these tokens twice: {repeated}")
             return
         asked = sorted(str(each["value"]) for each in events["input.requested"])
         require(has_failed or asked == view.questions, "questions", f"the reader has the questions {asked}")
-        if (is_complete or has_failed) and not {"draft", "flaky"}.intersection(
-            kinds
-        ):  # these parts discard answers even without a crash
+        discards_answers = {"draft", "flaky"}.intersection(kinds)  # even without a crash
+        if (is_complete or has_failed) and not discards_answers:
             # The React hook keeps a streamed message until one state contains it and a later state does not.
             started = {each["id"] for each in events["messages"] if each["event"] == "message-start"}
             left = started - {message["id"] for state in states for message in state}
