@@ -135,9 +135,6 @@ func (r *Report) printVerdicts(w io.Writer) {
 		default:
 			p("ok: %s (%d checked)", v.Name, v.Checked)
 		}
-		for _, line := range v.Known.Lines() {
-			p("  %s", line)
-		}
 	}
 }
 

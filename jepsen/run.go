@@ -22,7 +22,6 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/clientproc"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 	"github.com/hawserdb/hawser/jepsen/runner"
 	"github.com/hawserdb/hawser/jepsen/testcluster"
@@ -70,10 +69,6 @@ func (p *Plan) Again() string {
 // Run executes the plan. After an error, the report covers the part that did run.
 func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	report = &Report{Plan: p.Again(), Seed: p.Seed}
-	failures, err := known.Load(known.Sim)
-	if err != nil {
-		return report, err
-	}
 	recorder, err := history.Create(filepath.Join(p.Dir, "history.jsonl"))
 	if err != nil {
 		return report, err
@@ -98,7 +93,6 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	err = errors.Join(err, closeErr)
 	if ctx.Err() == nil {
 		err = errors.Join(err, run.check(ops))
-		check.Excuse(report.Verdicts, failures)
 	}
 	if err != nil {
 		report.Failure = err.Error()

@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/hawserdb/hawser/jepsen/check"
 )
 
 // upgradeEvery makes every fifth run of a soak start with the previous version. The upgrade is the
@@ -24,7 +22,7 @@ const upgradeEvery = 5
 // soak repeats the plan with consecutive seeds for the given duration, and writes a combined
 // report. If a run finds a problem, soak keeps its directory and continues.
 func soak(ctx context.Context, plan Plan, duration time.Duration) (int, error) {
-	sum := &soakSummary{faults: map[string]*faultSummary{}, checked: map[string]int{}, level: map[string]int{}, skipped: map[string]int{}, known: check.Known{}}
+	sum := &soakSummary{faults: map[string]*faultSummary{}, checked: map[string]int{}, level: map[string]int{}, skipped: map[string]int{}}
 	dir, begin, previous := plan.Dir, time.Now(), plan.Previous
 	for time.Since(begin) < duration && ctx.Err() == nil {
 		plan.Dir = filepath.Join(dir, fmt.Sprintf("run-%03d", sum.runs+1))
@@ -58,7 +56,6 @@ type soakSummary struct {
 	level     map[string]int
 	// skipped counts, by fault, the runs in which the fault could not be injected.
 	skipped map[string]int
-	known   check.Known
 	broken  []string
 }
 
@@ -103,7 +100,6 @@ func (s *soakSummary) run(ctx context.Context, plan Plan) (good bool) {
 			sum.outcomes[outcome] += n
 		}
 	}
-	s.known.Add(r.Verdicts...)
 	for _, v := range r.Verdicts {
 		s.checked[v.Name] += v.Checked
 		if !v.Good() {
@@ -135,9 +131,6 @@ func (s *soakSummary) text(took time.Duration) string {
 	p("\n| promise | checked |\n|---|---|")
 	for _, name := range slices.Sorted(maps.Keys(s.checked)) {
 		p("| %s | %d |", name, s.checked[name])
-	}
-	for _, line := range s.known.Lines() {
-		p("\n%s", line)
 	}
 	p("\n%d violations, inconclusive checks and runs that failed.\n", len(s.broken))
 	for _, text := range s.broken {

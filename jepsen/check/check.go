@@ -17,11 +17,8 @@ type Verdict struct {
 	// Checked is the number of items that the checker examined. If it is zero, the run proved
 	// nothing, and [Verdict.Good] returns false.
 	Checked int `json:"checked"`
-	// Violations describes up to maxViolations violations, and one more for each of Classes.
+	// Violations describes up to maxViolations violations.
 	Violations []string `json:"violations,omitempty"`
-	// Classes groups the violations that may be known failures. [Excuse] moves those that are to Known.
-	Classes []Class `json:"classes,omitempty"`
-	Known   Known   `json:"known,omitempty"`
 	// Note describes anything else that the checker observed and that does not violate the
 	// guarantee.
 	Note string `json:"note,omitempty"`
@@ -37,7 +34,7 @@ func (v Verdict) Good() bool { return len(v.Violations) == 0 && v.Inconclusive =
 const maxViolations = 20
 
 func (v *Verdict) add(format string, args ...any) {
-	if len(v.Violations)-len(v.Classes) < maxViolations {
+	if len(v.Violations) < maxViolations {
 		v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
 	}
 }

@@ -240,11 +240,7 @@ func (v *Verdict) checkWait(s *schedule, t *tenant, w wait) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(ahead)) {
 		if list := ahead[key]; len(list) > maxTurns {
-			rival := "behind-a-key"
-			if key == "" {
-				rival = "behind-unlimited-agents"
-			}
-			v.addClassified("progress/keys-take-turns", []string{rival}, "the key %q could run, but waited for %s, in which the key %q got %d claims: %s\n  before %s",
+			v.add("the key %q could run, but waited for %s, in which the key %q got %d claims: %s\n  before %s",
 				end.limit.Key, time.Duration(end.granted.Machine-w.since), key, len(list), describe(list[len(list)-1].granted), describe(end.granted))
 		}
 	}

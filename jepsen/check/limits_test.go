@@ -4,14 +4,12 @@
 package check_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/known"
 )
 
 // queueScript builds a history of served agents. Each event takes one revision and one millisecond.
@@ -69,7 +67,7 @@ func starve(s *queueScript) {
 	s.run("a1", "a2", "a3", "b1")
 }
 
-// Claim: the checker follows a key's current limit, and names the facts of each wait that is too long.
+// Claim: the checker follows a key's current limit, and reports each wait that is too long.
 func TestLimits_ChangesAndTurns(t *testing.T) {
 	one, two, slow := history.Op{Number: 1}, history.Op{Number: 2}, history.Op{TTL: time.Hour}
 	changed := func(limit history.Op) history.Op { limit.Reason = check.ChangeRelabel; return limit }
@@ -90,16 +88,16 @@ func TestLimits_ChangesAndTurns(t *testing.T) {
 		hold time.Duration
 		want string
 	}{
-		"starved":     {play: starve, want: "[behind-a-key]"},
+		"starved":     {play: starve, want: `the key "a" got 3 claims`},
 		"restored":    {play: starve, hold: time.Second},
 		"in turns":    {play: func(s *queueScript) { s.save(two, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "b1", "a3") }},
 		"no limit":    {play: func(s *queueScript) { s.save(history.Op{}, "a1", "a2", "a3", "b1"); s.run("a1", "a2", "a3", "b1") }},
-		"passed over": {play: func(s *queueScript) { s.save(two, "a1"); s.overtake(); s.run("a1") }, want: "[behind-unlimited-agents]"},
+		"passed over": {play: func(s *queueScript) { s.save(two, "a1"); s.overtake(); s.run("a1") }, want: `the key "" got 3 claims`},
 		"full":        {play: change(one, one)},
 		"slow":        {play: change(slow, slow)},
-		"relabelled":  {play: change(slow, changed(two), "a2"), want: "[behind-unlimited-agents]"},
+		"relabelled":  {play: change(slow, changed(two), "a2"), want: `the key "" got 3 claims`},
 		"missed":      {play: change(slow, changed(two), "a3")},
-		"removed":     {play: change(one, changed(history.Op{}), "a2"), want: "[behind-unlimited-agents]"},
+		"removed":     {play: change(one, changed(history.Op{}), "a2"), want: `the key "" got 3 claims`},
 		"raised": {play: func(s *queueScript) {
 			s.save(one, "a1", "a2")
 			s.save(changed(two), "a1")
@@ -115,31 +113,5 @@ func TestLimits_ChangesAndTurns(t *testing.T) {
 		if got := strings.Join(v.Violations, "\n"); v.Good() != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-	}
-}
-
-// Claim: a known failure is counted, and hides no other violation, however often it occurs.
-func TestExcuse(t *testing.T) {
-	list := known.List{{Name: "starved", Check: "progress/keys-take-turns", Needs: []string{"behind-a-key"}}}
-	verdicts := []check.Verdict{limitsOf(starve, 0), limitsOf(func(s *queueScript) {
-		for i := range 30 {
-			names := strings.Fields(fmt.Sprintf("a%d-1 a%[1]d-2 a%[1]d-3 b%[1]d", i))
-			s.save(history.Op{Number: 2}, names...)
-			s.run(names...)
-		}
-		s.save(history.Op{Number: 1}, "c1")
-		s.overtake()
-		s.save(history.Op{Number: 1}, "c2")
-		s.grant("c1", "c2")
-	}, 0)}
-	if check.Excuse(verdicts, nil); verdicts[0].Good() {
-		t.Error("an empty list excuses a violation")
-	}
-	check.Excuse(verdicts, list)
-	if v := verdicts[0]; !v.Good() || v.Known["starved"] != 1 {
-		t.Errorf("%+v", v)
-	}
-	if v := verdicts[1]; len(v.Violations) != 2 || v.Known["starved"] != 30 || !strings.Contains(v.Violations[v.Classes[0].Example], `the key "c" could run`) {
-		t.Errorf("%+v", v)
 	}
 }

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/hawserdb/hawser/jepsen/check"
 )
 
 // tally accumulates the statistics of several runs.
@@ -21,16 +19,14 @@ type tally struct {
 	virtual, cpu      time.Duration
 	// checked counts the items that each checker has checked.
 	checked map[string]int
-	known   check.Known
 }
 
 func (t *tally) add(o outcome) {
 	t.runs, t.faults, t.ops = t.runs+1, t.faults+len(o.plan.Faults), t.ops+o.Ops
 	t.virtual, t.cpu = t.virtual+o.Virtual, t.cpu+o.cpu
 	if t.checked == nil {
-		t.checked, t.known = map[string]int{}, check.Known{}
+		t.checked = map[string]int{}
 	}
-	t.known.Add(o.Verdicts...)
 	for _, v := range o.Verdicts {
 		t.checked[v.Name] += v.Checked
 	}
@@ -82,9 +78,6 @@ func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error 
 		var single tally
 		single.add(got)
 		printf(out, "seed %d %v: %s", got.plan.Seed, got.plan.Workloads, &single)
-		for _, line := range single.known.Lines() {
-			printf(out, "  %s", line)
-		}
 		return len(got.findings()) > 0
 	})
 	switch {
@@ -99,9 +92,6 @@ func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error 
 		} else {
 			printf(out, "ok: %s (%d checked)", name, t.checked[name])
 		}
-	}
-	for _, line := range t.known.Lines() {
-		printf(out, "%s", line)
 	}
 	printf(out, "%d seeds: %s", t.runs, &t)
 	return nil

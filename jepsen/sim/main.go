@@ -21,7 +21,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
@@ -154,9 +153,6 @@ func command(ctx context.Context, args []string, out io.Writer) (err error) {
 		return err
 	}
 	r := &runner{dir: o.dir, keepAll: o.dir != "", profile: o.profile}
-	if r.known, err = known.Load(known.Sim); err != nil {
-		return err
-	}
 	if err := r.open(); err != nil {
 		return err
 	}

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
 	"github.com/hawserdb/hawser/jepsen/sim/world"
@@ -68,8 +67,6 @@ type runner struct {
 	mutant string
 	// keepAll is true if the files of passing runs are kept too.
 	keepAll, profile bool
-	// known lists the failures that do not fail a run.
-	known known.List
 }
 
 func (r *runner) open() (err error) {
@@ -131,7 +128,6 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 	}
 	if ended == nil {
 		err = json.Unmarshal(result.Bytes(), &o.Result)
-		check.Excuse(o.Verdicts, r.known)
 		return o, err
 	}
 	words := crashPattern.Find(log.Bytes())

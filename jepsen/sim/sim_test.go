@@ -20,7 +20,6 @@ import (
 
 	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/mutant"
 	"github.com/hawserdb/hawser/jepsen/sim/world"
 )
@@ -47,10 +46,6 @@ const disasters = "bucket-drop@1s+2s,rotate-key@2s+2s,lose-cluster@6s+1s,rehears
 func TestWorlds(t *testing.T) {
 	testutil.Long(t)
 	r := &runner{dir: t.TempDir(), keepAll: true}
-	var err error
-	if r.known, err = known.Load(known.Sim); err != nil {
-		t.Fatal(err)
-	}
 	if err := r.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,6 @@ import (
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/httpclient"
-	"github.com/hawserdb/hawser/jepsen/known"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -72,13 +71,8 @@ func TestWorkloads(t *testing.T) {
 		own := slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !strings.HasPrefix(op.Agent, w.Name()+"/") })
 		verdicts = append(verdicts, w.Check(own, final.Below(w.Name()))...)
 	}
-	list, err := known.Load(known.Sim)
-	if err != nil {
-		t.Fatal(err)
-	}
-	check.Excuse(verdicts, list)
 	for _, v := range verdicts {
-		if t.Logf("%s: %d checked %s", v.Name, v.Checked, v.Known.Lines()); !v.Good() || v.Checked == 0 {
+		if t.Logf("%s: %d checked", v.Name, v.Checked); !v.Good() || v.Checked == 0 {
 			t.Errorf("%+v", v)
 		}
 	}
