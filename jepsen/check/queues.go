@@ -21,7 +21,8 @@ const (
 
 // WakeUps checks served agents, after a healthy cluster has had time to run all of them:
 //   - Every acknowledged save of a new agent exists.
-//   - Every wake time caused exactly one step, which was not saved before that time.
+//   - Every wake time caused exactly one step, which was not saved before that time. The step's claim was
+//     not granted before that time either, unless the agent was due for another reason.
 //   - Every message that a step sent, or whose send was acknowledged, caused exactly one step. A message
 //     with an unknown outcome caused at most one step, and no other message caused any.
 //   - A message that was sent before a wake time is handled before it, and a later message after it.
@@ -55,6 +56,7 @@ func (v *Verdict) checkWakeTimes(steps []history.Op, claims claimsByAgent) {
 	var previous history.Op
 	for _, step := range steps {
 		v.Checked++
+		wake := int64(previous.Number) * int64(time.Millisecond)
 		switch owner := claims.of(step.Agent, step.Epoch); {
 		case step.Reason != CauseWake:
 			if previous.Number != 0 && step.Number == 0 {
@@ -62,16 +64,31 @@ func (v *Verdict) checkWakeTimes(steps []history.Op, claims claimsByAgent) {
 			}
 		case previous.Number == 0:
 			v.add("an agent woke without a wake time: %s", describe(step))
-		// The leader reads the time for a worker after the grant, so a claim that a message has caused
-		// can include a wake time that has come since.
-		case owner != nil && max(owner.granted.Machine, step.Machine) < int64(previous.Number)*int64(time.Millisecond):
+		case owner != nil && owner.granted.Machine < wake && !isDueWithoutTimer(owner, steps, claims):
 			v.add("an agent woke before its wake time %d ms, with a claim of %d ns: %s", previous.Number, owner.granted.Machine, describe(step))
+		case step.Machine < wake:
+			v.add("a step was saved before its wake time %d ms, at %d ns: %s", previous.Number, step.Machine, describe(step))
 		}
 		previous = step
 	}
 	if previous.Number != 0 {
 		v.add("a wake time never caused a step: %s", describe(previous))
 	}
+}
+
+// isDueWithoutTimer reports whether a message caused the claim c of the agent with the given steps. The
+// leader reads the time for a worker after the grant, so such a claim can also handle a wake time that
+// has come since.
+//
+// An agent is due again when its claim expires. The successor of an expired claim therefore has the
+// same cause as that claim.
+func isDueWithoutTimer(c *claim, steps []history.Op, claims claimsByAgent) bool {
+	first := slices.IndexFunc(steps, func(step history.Op) bool { return step.Epoch == c.granted.Epoch })
+	if first >= 0 && steps[first].Reason == CauseMessage && steps[first].Sent <= c.granted.Machine {
+		return true
+	}
+	previous := claims.before(c.granted.Agent, c.granted.Revision)
+	return previous != nil && previous.ended.Reason == expired && isDueWithoutTimer(previous, steps, claims)
 }
 
 // checkDeliveries compares the messages that were sent with the steps that consumed them.

@@ -19,7 +19,7 @@ func TestQueues(t *testing.T) {
 	valid := []history.Op{
 		0:  {Kind: history.Save, Agent: "job"},
 		1:  {Kind: history.Step, Agent: "job", Version: 1, Number: 5},
-		2:  {Kind: history.Step, Agent: "job", Version: 2, Epoch: 1, Reason: check.CauseWake, Agents: []string{"child"}, Values: []string{"start"}},
+		2:  {Kind: history.Step, Agent: "job", Version: 2, Epoch: 1, Machine: 7 * ms, Reason: check.CauseWake, Agents: []string{"child"}, Values: []string{"start"}},
 		3:  {Kind: history.Step, Agent: "child", Version: 2, Reason: check.CauseMessage, Value: "start"},
 		4:  {Kind: history.Send, Agent: "child", Value: "late", Outcome: history.Unknown},
 		5:  {Kind: history.Limit, Agent: "job", Key: "k", Number: 1, TTL: 10 * time.Millisecond},
@@ -59,6 +59,47 @@ func TestQueues(t *testing.T) {
 	}
 }
 
+// Claim: a claim may precede the wake time that it handles only if a message caused the claim, and the
+// step must still be saved at the wake time or later.
+func TestWakeUps_EarlyClaims(t *testing.T) {
+	const wake = int64(10 * time.Millisecond)
+	const granted = wake - 1
+	// The message's step and the timer's step share one claim.
+	const message, timer, grant, end, nextGrant = 2, 3, 4, 5, 6
+	valid := []history.Op{
+		{Kind: history.Send, Agent: "a", Value: "m", Outcome: history.OK},
+		{Kind: history.Step, Agent: "a", Version: 1, Number: 10},
+		message:   {Kind: history.Step, Agent: "a", Version: 2, Epoch: 1, Number: 10, Reason: check.CauseMessage, Value: "m", Sent: granted},
+		timer:     {Kind: history.Step, Agent: "a", Version: 3, Epoch: 1, Reason: check.CauseWake, Machine: wake},
+		grant:     {Kind: history.Granted, Agent: "a", Epoch: 1, Revision: 3, Machine: granted},
+		end:       {Kind: history.Ended, Agent: "a", Epoch: 1, Revision: 6, Reason: "released"},
+		nextGrant: {Kind: history.Granted, Agent: "a", Epoch: 3, Revision: 7, Machine: granted},
+	}
+	const earlyClaim, earlySave = "woke before its wake time", "saved before its wake time"
+	for name, c := range map[string]struct {
+		change func(ops []history.Op)
+		want   string
+	}{
+		"a message caused the claim":    {func([]history.Op) {}, ""},
+		"the step is saved 1 ns early":  {func(ops []history.Op) { ops[timer].Machine-- }, earlySave},
+		"the message follows the grant": {func(ops []history.Op) { ops[grant].Machine-- }, earlyClaim},
+		"a timer's claim is 1 ns early": {func(ops []history.Op) { ops[timer].Epoch = 3 }, earlyClaim},
+		"a timer's claim is on time":    {func(ops []history.Op) { ops[timer].Epoch, ops[nextGrant].Machine = 3, wake }, ""},
+		"the message's claim expired":   {func(ops []history.Op) { ops[timer].Epoch, ops[end].Reason = 3, "expired" }, ""},
+		"a claim without a cause expired": {func(ops []history.Op) {
+			ops[timer].Epoch, ops[end].Reason = 3, "expired"
+			ops[grant].Machine--
+		}, earlyClaim},
+	} {
+		ops := slices.Clone(valid)
+		c.change(ops)
+		v := check.WakeUps(ops)
+		if got := strings.Join(v.Violations, "\n"); v.Good() != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 // Claim: a message and a timer must be handled in the order of their times.
 func TestWakeUps_Order(t *testing.T) {
 	const ms = int64(time.Millisecond)
@@ -73,7 +114,7 @@ func TestWakeUps_Order(t *testing.T) {
 		{11 * ms, true, "overtook the timer"},
 	} {
 		message := history.Op{Kind: history.Step, Agent: "a", Version: 3, Epoch: 1, Reason: check.CauseMessage, Value: "m", Sent: c.sent}
-		wake := history.Op{Kind: history.Step, Agent: "a", Version: 2, Epoch: 1, Reason: check.CauseWake}
+		wake := history.Op{Kind: history.Step, Agent: "a", Version: 2, Epoch: 1, Machine: 13 * ms, Reason: check.CauseWake}
 		if c.isMessageFirst {
 			message.Version, message.Number, wake.Version = 2, 10, 3
 		}
