@@ -51,6 +51,12 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Faults: []string{"cut-leader"},
 		},
 		{
+			Name: "unconfirmed-entry-committed", Defect: "a follower commits up to its own last index, although the request confirms fewer entries",
+			By:   []string{"nodes apply the same terms"},
+			File: "cluster/consensus/transport_receive.go", Change: []string{"req.LeaderCommitIndex = min(req.LeaderCommitIndex, confirmed)", "_ = confirmed"},
+			Faults: []string{"crash-loop"},
+		},
+		{
 			Name: "table-unsynced", Defect: "the tables of the engine are not synced",
 			By:   []string{Ended},
 			File: "internal/storage/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},
@@ -114,6 +120,14 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Name: "wake-up-lost", Defect: "a message that arrives while its agent is claimed does not make the agent due after the release",
 			By:   []string{"wake-ups"},
 			File: "fsm/queue/index.go", Change: []string{"e.attempts = old.at(a.Live, edit)", "e.attempts, r.listen = old.at(a.Live, edit), r.listen && !old.isRunning"},
+			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
+		},
+		{
+			Name: "woken-early", Defect: "a sleeping agent is due 5 ms before its wake time",
+			By:   []string{"wake-ups"},
+			File: "fsm/queue/index.go", Change: []string{
+				"at, reason = max(r.wake, head.Created)", "if r.wake != never && r.wake > 0 {\nr.wake -= 5e6\n}\nat, reason = max(r.wake, head.Created)",
+			},
 			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
 		},
 		{

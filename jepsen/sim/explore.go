@@ -38,13 +38,14 @@ func (t *tally) String() string {
 		t.faults, t.ops, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond), t.virtual.Seconds()/t.cpu.Seconds())
 }
 
-// search runs the seeds in parallel until stops returns true for one. It never calls stops
-// concurrently.
+// search runs the seeds in parallel until stops returns true for one, or until the time of a soak has
+// passed. It never calls stops concurrently.
 func search(ctx context.Context, o *options, run runFunc, stops func(outcome) bool) (t tally, found *outcome, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex // guards the results
 	var workers sync.WaitGroup
+	began := time.Now()
 	for first := range min(o.parallel, o.seeds) {
 		workers.Go(func() {
 			for i := first; i < o.seeds; i += o.parallel {
@@ -65,6 +66,9 @@ func search(ctx context.Context, o *options, run runFunc, stops func(outcome) bo
 					cancel()
 					return
 				}
+				if o.soak > 0 && time.Since(began) >= o.soak {
+					return
+				}
 			}
 		})
 	}
@@ -77,7 +81,7 @@ func explore(ctx context.Context, o *options, run runFunc, out io.Writer) error 
 	t, failed, err := search(ctx, o, run, func(got outcome) bool {
 		var single tally
 		single.add(got)
-		printf(out, "seed %d %v: %s", got.plan.Seed, got.plan.Workloads, &single)
+		printf(out, "seed %d, %d voters, %v: %s", got.plan.Seed, got.plan.Voters, got.plan.Workloads, &single)
 		return len(got.findings()) > 0
 	})
 	switch {

@@ -12,6 +12,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"os/signal"
@@ -48,7 +49,9 @@ type options struct {
 	seeds, parallel int
 	pace, order     int
 	// drift is the clock drift in percent. If it is negative, each seed chooses its own drift.
-	drift     int
+	drift int
+	// voters is the number of nodes. If it is 0, each seed chooses the number.
+	voters    int
 	duration  time.Duration
 	workloads []string
 	// If isScripted is true, script lists the exact faults to inject. Otherwise the seed draws
@@ -58,8 +61,12 @@ type options struct {
 	isScripted bool
 	shrinkRuns int
 	mutants    []mutant.Mutant
-	dir        string
-	profile    bool
+	// soak, if positive, is the real time after which no more seeds start.
+	soak time.Duration
+	// cases names a file of saved cases, which replace the seeds.
+	cases   string
+	dir     string
+	profile bool
 }
 
 // plan returns the plan of the i-th seed.
@@ -68,6 +75,9 @@ func (o *options) plan(i int) world.Plan {
 	p.Pace, p.Order = o.pace, o.order
 	if o.drift >= 0 {
 		p.Drift = o.drift
+	}
+	if o.voters > 0 {
+		p.Voters = o.voters
 	}
 	if o.isScripted {
 		p.Faults = o.script
@@ -81,6 +91,9 @@ func parse(args []string) (*options, error) {
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "the first seed")
 	flags.IntVar(&o.order, "order", 0, "scheduling order; a different number gives a different history for the same plan")
 	flags.IntVar(&o.seeds, "seeds", 1, "number of consecutive seeds to run; with -mutants, the maximum per mutant")
+	flags.DurationVar(&o.soak, "soak", 0, "instead of -seeds, run consecutive seeds for this real time")
+	flags.StringVar(&o.cases, "cases", "", "instead of a normal run, run the saved cases in this file, such as jepsen/sim/cases.txt")
+	flags.IntVar(&o.voters, "voters", 0, "number of nodes, from 3 to 5; with 0, every fifth seed has 5 and the others have 3")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
 	flags.IntVar(&o.pace, "pace", world.DefaultPace, "factor by which clients pause longer than in jepsen; 1 is full load")
 	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("maximum slowdown of monotonic clocks, in percent; with -1 each seed picks 0 or %d", world.MaxDrift))
@@ -101,8 +114,13 @@ func parse(args []string) (*options, error) {
 		return nil, errors.New("-seeds, -parallel and -pace must be at least 1, and -duration at least 1s")
 	case o.drift > 99:
 		return nil, errors.New("-drift must be below 100")
+	case o.voters != 0 && (o.voters < 3 || o.voters > world.MaxVoters):
+		return nil, fmt.Errorf("-voters must be between 3 and %d", world.MaxVoters)
 	case o.profile && o.dir == "":
 		return nil, errors.New("-profile needs -out")
+	}
+	if o.soak > 0 {
+		o.seeds = math.MaxInt32
 	}
 	return o, nil
 }
@@ -137,14 +155,16 @@ func (o *options) setFaults(text string) error {
 	return nil
 }
 
+const commandName = "go run ./jepsen/sim"
+
 // replayCommand returns the command that repeats a plan.
 func replayCommand(p world.Plan) string {
 	faults := make([]string, len(p.Faults))
 	for i, f := range p.Faults {
 		faults[i] = f.String()
 	}
-	return fmt.Sprintf("go run ./jepsen/sim -seed %d -order %d -duration %s -pace %d -drift %d -workloads %s -faults %s",
-		p.Seed, p.Order, p.Duration, p.Pace, p.Drift, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
+	return fmt.Sprintf("%s -seed %d -order %d -duration %s -pace %d -drift %d -voters %d -workloads %s -faults %s",
+		commandName, p.Seed, p.Order, p.Duration, p.Pace, p.Drift, p.Voters, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
 }
 
 func command(ctx context.Context, args []string, out io.Writer) (err error) {
@@ -162,6 +182,9 @@ func command(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	if err := r.build(ctx); err != nil {
 		return err
+	}
+	if o.cases != "" {
+		return runCases(ctx, o.cases, r.run, out)
 	}
 	return explore(ctx, o, r.run, out)
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -116,7 +117,7 @@ func TestReplayCommand_RepeatsThePlan(t *testing.T) {
 	drawn := map[string]bool{}
 	for i := range 200 {
 		plan := o.plan(i)
-		repeated := ordered(t, strings.TrimPrefix(replayCommand(plan), "go run ./jepsen/sim")).plan(0)
+		repeated := ordered(t, strings.TrimPrefix(replayCommand(plan), commandName)).plan(0)
 		if !reflect.DeepEqual(plan, o.plan(i)) || !reflect.DeepEqual(plan, repeated) {
 			t.Fatalf("seed %d has the plans\n%v\n%v\n%v", i, plan, o.plan(i), repeated)
 		}
@@ -162,7 +163,7 @@ func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 		var out bytes.Buffer
 		err := explain(t.Context(), failed, 100, run, &out)
 		end := (max(needed[0].At+needed[0].For, needed[1].At+needed[1].For) + 5*time.Second).Truncate(time.Second)
-		_, want, _ := strings.Cut(replayCommand(world.Plan{Duration: end, Pace: plan.Pace, Workloads: []string{"bank"}, Faults: needed}), "-duration")
+		_, want, _ := strings.Cut(replayCommand(world.Plan{Duration: end, Pace: plan.Pace, Voters: plan.Voters, Workloads: []string{"bank"}, Faults: needed}), "-duration")
 		often := map[int]string{1: "again in 4 of 4", 2: "again in 2 of 4"}[every]
 		if !errors.Is(err, errFound) || !strings.HasSuffix(out.String(), want+"\n") || !strings.Contains(out.String(), often) {
 			t.Errorf("%v\n%s\nwant %q and %s", err, &out, often, want)
@@ -182,6 +183,47 @@ func TestExplore_StaysRed(t *testing.T) {
 	}
 	if err := explore(t.Context(), ordered(t, "-seed 10 -seeds 5 -parallel 1"), run, io.Discard); !errors.Is(err, errFound) || !strings.Contains(err.Error(), "seed 12") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// Claim: a soak runs consecutive seeds until its time has passed.
+func TestExplore_Soaks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var seeds []uint64
+		run := func(_ context.Context, p world.Plan) (outcome, error) {
+			seeds = append(seeds, p.Seed)
+			time.Sleep(25 * time.Second)
+			return outcome{plan: p}, nil
+		}
+		err := explore(t.Context(), ordered(t, "-seed 10 -soak 1m -parallel 1"), run, io.Discard)
+		if err != nil || !slices.Equal(seeds, []uint64{10, 11, 12}) {
+			t.Errorf("ran the seeds %v: %v", seeds, err)
+		}
+	})
+}
+
+// Claim: every saved case is valid, and a failing case fails the run.
+func TestRunCases(t *testing.T) {
+	var verdicts []check.Verdict
+	run := func(_ context.Context, p world.Plan) (outcome, error) {
+		return outcome{plan: p, Result: world.Result{Verdicts: verdicts}}, nil
+	}
+	if err := runCases(t.Context(), "cases.txt", run, io.Discard); err != nil {
+		t.Error(err)
+	}
+	verdicts = []check.Verdict{{Name: "bank", Violations: []string{"money is lost"}}}
+	if err := runCases(t.Context(), "cases.txt", run, io.Discard); !errors.Is(err, errFound) {
+		t.Errorf("got %v for a failing case", err)
+	}
+}
+
+// Claim: a saved case must name its seed and its faults, because it would otherwise change between runs
+// or with the kinds of faults.
+func TestParseCases_NeedsAScript(t *testing.T) {
+	for _, text := range []string{"", "-seed 1", "-seed 1 -faults cut-one", "-faults cut-one@1s+1s"} {
+		if _, err := parseCases(text); err == nil {
+			t.Errorf("%q: no error", text)
+		}
 	}
 }
 

@@ -60,8 +60,9 @@ func (h *injection) rehearse(ctx context.Context) {
 		return
 	}
 	defer h.rehearsing.Unlock()
-	n := newNode(h.world, size, drawTuning(h.rng), h.rng)
-	n.cfg.BootstrapExpect, n.cfg.Join, n.cfg.AwaitArchive, n.cfg.AdminTokenFile, n.cfg.Tuning.OnApply = 1, nil, true, "", nil
+	n := newNode(h.world, h.Voters, drawTuning(h.rng), h.rng)
+	n.cfg.BootstrapExpect, n.cfg.Join, n.cfg.AwaitArchive, n.cfg.AdminTokenFile = 1, nil, true, ""
+	n.isRehearsal = true
 	if keys := h.backups.keys; keys != nil {
 		exitOn(keys.give(n.String(), keys.all()))
 	}

@@ -53,6 +53,7 @@ var kinds = map[string]kind{
 	"pause-one": {targets: one, do: (*injection).pause}, "pause-leader": {targets: leader, do: (*injection).pause},
 	"pause-client": {targets: noNodes, do: (*injection).pauseClients}, "kill-client": {targets: noNodes, do: (*injection).killClients},
 	"power-unsynced": {targets: leader, do: (*injection).powerUnsynced},
+	"crash-loop":     {targets: leader, do: (*injection).crashLoop},
 	"stall-leader":   {targets: leader, do: (*injection).stall},
 	"transfers":      {targets: noNodes, do: (*injection).transfers},
 	"replace-node":   {targets: one, do: (*injection).replace, needsService: true},
@@ -107,11 +108,11 @@ type injection struct {
 
 func noNodes(*injection) []*node    { return nil }
 func one(h *injection) []*node      { return all(h)[:1] }
-func majority(h *injection) []*node { return all(h)[:size/2+1] }
+func majority(h *injection) []*node { return all(h)[:h.Voters/2+1] }
 
 // all returns the nodes in a random order.
 func all(h *injection) (nodes []*node) {
-	for _, i := range h.rng.Perm(size) {
+	for _, i := range h.rng.Perm(h.Voters) {
 		nodes = append(nodes, h.nodes[i])
 	}
 	return nodes
@@ -124,8 +125,16 @@ func leader(h *injection) []*node {
 	return nodes[max(i, 0):][:1]
 }
 
-func (w *world) isNode(ip netip.Addr) bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.ip == ip })
+// othersThan returns all nodes except n, in a random order.
+func (h *injection) othersThan(n *node) []*node {
+	return slices.DeleteFunc(all(h), func(other *node) bool { return other == n })
+}
+
+func (w *world) isNode(ip netip.Addr) bool { return hasAddress(w.nodes, ip) }
+
+// hasAddress reports whether one of the nodes has the address ip.
+func hasAddress(nodes []*node, ip netip.Addr) bool {
+	return slices.ContainsFunc(nodes, func(n *node) bool { return n.ip == ip })
 }
 
 // cutBoth cuts both directions of every link for which hits(a, b) or hits(b, a) is true.

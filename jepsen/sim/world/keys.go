@@ -33,13 +33,13 @@ type keyring struct {
 	current int
 }
 
-func newKeyring() (*keyring, error) {
-	k := &keyring{current: size}
+func newKeyring(nodes int) (*keyring, error) {
+	k := &keyring{current: nodes}
 	for i := range k.keys {
 		k.keys[i] = peer.NewSecret()
 	}
 	var err error
-	for i := range size {
+	for i := range nodes {
 		err = errors.Join(err, k.give(nodeName(i), k.upTo(k.current)))
 	}
 	return k, err

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package world runs one [Plan]: three real nodes and real clients, on a simulated network, disks
+// Package world runs one [Plan]: real nodes and real clients, on a simulated network, disks
 // and clocks, in one testing/synctest bubble.
 //
 // Each world runs in its own process, which exits with it. As a result, a node's panic is an

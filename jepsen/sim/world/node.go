@@ -35,6 +35,8 @@ type node struct {
 	clock clock
 	// speed is the rate of the monotonic clock, in percent.
 	speed int
+	// isRehearsal is true if the node forms a second cluster, which has a log of its own.
+	isRehearsal bool
 	// failing is locked by a fault while it watches the syncs, so that only one such fault affects
 	// the node at a time.
 	failing sync.Mutex
@@ -53,6 +55,7 @@ type node struct {
 type process struct {
 	*simnet.Host
 
+	name   string
 	world  *world
 	group  *goruntime.Group
 	opened atomic.Pointer[cluster.Node] // nil until cluster.Open has returned
@@ -91,10 +94,10 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	n.speed = 100 - pick(rng, 0, w.Drift, int(rng.Float64()*float64(w.Drift)))
 	w.log.Info("monotonic clock", "node", name, "percent", n.speed)
 	n.cfg = cluster.Config{
-		Name: name, DataDir: "/hawser/" + name, SecretFile: secretFile, BootstrapExpect: size, Tuning: tuning,
+		Name: name, DataDir: "/hawser/" + name, SecretFile: secretFile, BootstrapExpect: w.Voters, Tuning: tuning,
 		ClientAddr: at(n.ip, 7420), PeerAddr: at(n.ip, 7421), GossipAddr: at(n.ip, 7422), HTTPAddr: at(n.ip, 7480),
 	}
-	for other := range size {
+	for other := range w.Voters {
 		n.cfg.Join = append(n.cfg.Join, at(nodeIP(other), 7421))
 	}
 	n.cfg.Tuning.Wall = &n.clock
@@ -147,11 +150,16 @@ func (n *node) boot() (*process, cluster.Config) {
 	for n.held > 0 {
 		n.changed.Wait()
 	}
-	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), allowedExits: slices.Clone(n.allowedExits)}
+	p := &process{
+		Host: n.world.net.Host(n.ip), name: n.cfg.Name, world: n.world, group: goruntime.NewGroup(n.speed),
+		killed: make(chan struct{}), allowedExits: slices.Clone(n.allowedExits),
+	}
 	n.process = p
 	cfg := n.cfg
 	if n.world.location != nil {
 		cfg.Backup.To = n.world.place(n.world.location.Bucket, n.cfg.Name, p.killed)
+	}
+	if !n.isRehearsal {
 		cfg.Tuning.OnApply = new(p.recordApplied)
 	}
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
@@ -164,7 +172,11 @@ func (n *node) boot() (*process, cluster.Config) {
 func (p *process) recordApplied(index, term uint64, data []byte) {
 	select {
 	case <-p.killed:
+		return
 	default:
+	}
+	p.world.terms.add(appliedEntry{node: p.name, index: index, term: term})
+	if p.world.location != nil {
 		p.world.applied.Add(index, term, data, goruntime.Now())
 	}
 }

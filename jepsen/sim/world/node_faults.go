@@ -55,9 +55,9 @@ func (h *injection) power(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// powerUnsynced cuts the leader's power during a sync of its log, when one follower or both have
+// powerUnsynced cuts the leader's power during a sync of its log, when one follower or all have
 // stored the entries. The leader restarts at once, with the shorter log. In the first case that
-// follower is then cut off, so the other two nodes replace the entries.
+// follower is then cut off, so the other nodes replace the entries.
 func (h *injection) powerUnsynced(ctx context.Context) {
 	n := h.victims[0]
 	if !n.failing.TryLock() {
@@ -65,18 +65,20 @@ func (h *injection) powerUnsynced(ctx context.Context) {
 	}
 	defer n.failing.Unlock()
 	defer n.allowExit(halt.Hung)()
-	others := slices.DeleteFunc(all(h), func(o *node) bool { return o == n })
+	others := h.othersThan(n)
+	// Only the last of the other nodes receives the entries, if they are to be replaced.
+	unaware, informed := others[:len(others)-1], others[len(others)-1:]
 	isReplaced := h.rng.IntN(4) != 0
-	isolate := func(o *node) (restore func()) {
-		return h.cutBoth(func(a, b netip.Addr) bool { return isReplaced && a == o.ip && h.isNode(b) })
+	isolate := func(nodes []*node) (restore func()) {
+		return h.cutBoth(func(a, b netip.Addr) bool { return isReplaced && hasAddress(nodes, a) && h.isNode(b) })
 	}
-	reconnect := isolate(others[0])
+	reconnect := isolate(unaware)
 	if !freezeInLogSync(ctx, n.currentDisk()) {
 		reconnect()
 		return
 	}
 	async.Sleep(ctx, between(h.rng, 20*time.Millisecond, 400*time.Millisecond))
-	defer isolate(others[1])()
+	defer isolate(informed)()
 	h.net.Reset(n.sends) // drops the entries that are still on their way
 	n.kill(pick(h.rng, simdisk.PowerCut, simdisk.Torn))
 	reconnect()
@@ -236,8 +238,8 @@ func (h *injection) flip(ctx context.Context) {
 }
 
 // lose calls harm on the target node, and then replaces that node with a new one as the manual
-// describes. It does nothing while another node is being replaced, because two of the three nodes
-// would then lose data.
+// describes. It does nothing while another node is being replaced, because at most one node may
+// lose data at a time.
 func (h *injection) lose(ctx context.Context, harm func(*node)) {
 	if !h.losing.TryLock() {
 		h.log.Warn("skipping the fault: another node has lost its data")

@@ -28,7 +28,9 @@ type Plan struct {
 	// Drift is the percentage by which the monotonic clock of the client process runs slow. A
 	// node's clock runs slow by at most this percentage. No clock runs faster than the clock of the
 	// history, so the checkers need not allow for a lease that expires early.
-	Drift     int
+	Drift int
+	// Voters is the number of nodes, from 3 to [MaxVoters]. All of them vote.
+	Voters    int
 	Workloads []string
 	Faults    []Fault
 }
@@ -39,6 +41,9 @@ const DefaultPace = 8
 // MaxDrift is the largest clock drift in percent; half of all seeds use it as Plan.Drift. Leases
 // are safe while clock rates differ by less than 10%.
 const MaxDrift = 9
+
+// MaxVoters is the size of the largest simulated cluster.
+const MaxVoters = 5
 
 // Fault is one scheduled fault. At is its start, relative to the start of the clients, and For is
 // its duration. Its random choices depend only on the seed and At, so removing other faults does
@@ -94,7 +99,7 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 		ofBackups = append(ofBackups, LoseCluster)
 	}
 	p := Plan{Seed: seed, Duration: duration, Pace: DefaultPace, Workloads: workloads, Faults: drawFaults(rng, ofCluster, duration, 3*time.Second)}
-	p.Drift = pick(rng, 0, MaxDrift)
+	p.Drift, p.Voters = pick(rng, 0, MaxDrift), votersOf(seed)
 	if i := slices.Index(ofBackups, LoseCluster); i >= 0 {
 		ofBackups = slices.Delete(ofBackups, i, i+1)
 		p.Faults = append(p.Faults, drawLosses(backupRNG, duration)...)
@@ -106,6 +111,14 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 
 // hasBackups reports whether the nodes write backups with a seed, whatever the faults are.
 func hasBackups(seed uint64) bool { return seed%2 == 0 }
+
+// votersOf returns the cluster size for a seed. Every fifth seed has five voters, and the others have three.
+func votersOf(seed uint64) int {
+	if seed%5 == 0 {
+		return MaxVoters
+	}
+	return 3
+}
 
 // splitKinds separates the kinds of faults that concern the backups from the others.
 func splitKinds(names []string) (ofCluster, ofBackups []string) {

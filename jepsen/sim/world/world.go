@@ -34,7 +34,6 @@ import (
 )
 
 const (
-	size = 3
 	// minClients is the min number of clients per workload. The bank workload needs one client for
 	// each of its three roles. Some runs use more clients, with longer pauses, so that queues form.
 	minClients = 3
@@ -69,8 +68,9 @@ type world struct {
 	clients    atomic.Pointer[clientProcess]
 	// location is the backup location as this cluster sees it, or nil if the run has no backups.
 	location *location
-	// applied holds the cluster's committed entries.
+	// applied holds the cluster's committed entries, if the run has backups.
 	applied reference.Log
+	terms   appliedTerms
 
 	mu      sync.Mutex // guards damaged
 	damaged []check.Span
@@ -101,7 +101,7 @@ func (w *world) finish() error {
 	ops, err := w.recorder.Close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	verdicts := w.trial.Check(ops, w.damaged)
+	verdicts := append(w.trial.Check(ops, w.damaged), w.terms.verdict())
 	for _, v := range verdicts {
 		if v.Picture != nil {
 			err = errors.Join(err, os.WriteFile(v.Name+".html", v.Picture, 0o600))
@@ -145,7 +145,7 @@ func (w *world) start(ctx context.Context) error {
 	clients := pick(rng, minClients, minClients, 2*minClients)
 	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
 	w.net.Inject(simnet.Fault{Delay: latency, Matches: func(netip.Addr, netip.Addr) bool { return true }})
-	for i := range size {
+	for i := range w.Voters {
 		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
 	}
 	for _, n := range w.nodes {
