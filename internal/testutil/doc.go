@@ -6,9 +6,8 @@
 // [Medium], [Long] and [Trial] mark the tests that "make test" skips. "make long" runs all of them
 // except the trials. [SkipUnderRace] marks the tests that "make race" skips.
 //
-// [Seed] returns the seed for a randomized test. The Makefile sets TEST_SEED from the commit's
-// hash, so a commit always runs the same cases. Without the variable, each test picks a random
-// seed.
+// [Seed] returns the seed for a randomized test. It is [DefaultSeed], unless the environment variable
+// TEST_SEED selects another seed.
 //
 // [CheckCosts] compares machine-independent counts, such as allocations, bytes, fsyncs and
 // messages, with committed limits. "make costs" updates the limits.

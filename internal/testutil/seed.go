@@ -4,11 +4,13 @@
 package testutil
 
 import (
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
 )
+
+// DefaultSeed is the seed of all tests if TEST_SEED is not set. It equals the content of .ci/seed.
+const DefaultSeed uint64 = 1
 
 // envSeed is the value of TEST_SEED. It is read at initialization, because TestMain may clear the
 // environment.
@@ -17,7 +19,7 @@ var envSeed = os.Getenv("TEST_SEED") //nolint:forbidigo // unlike a flag, an env
 // Seed returns the seed of a test, and logs how to repeat the test with it.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	seed := rand.Uint64()
+	seed := DefaultSeed
 	if envSeed != "" {
 		var err error
 		if seed, err = strconv.ParseUint(envSeed, 10, 64); err != nil {

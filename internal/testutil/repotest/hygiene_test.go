@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -48,6 +49,14 @@ func TestHygiene_PackagesHaveTheLicence(t *testing.T) {
 		if file := filepath.Join(filepath.Dir(manifest), "LICENSE"); read(t, file) != read(t, "LICENSE") {
 			t.Errorf("%s is no copy of LICENSE", file)
 		}
+	}
+}
+
+// Claim: a plain "go test" uses the same seed as CI.
+func TestHygiene_DefaultSeed(t *testing.T) {
+	t.Chdir(root)
+	if committed := strings.TrimSpace(read(t, ".ci/seed")); committed != fmt.Sprint(testutil.DefaultSeed) {
+		t.Errorf(".ci/seed contains %q, but testutil.DefaultSeed is %d", committed, testutil.DefaultSeed)
 	}
 }
 
@@ -234,7 +243,7 @@ func tree(t *testing.T, extensions ...string) []string {
 		if err != nil {
 			return err
 		}
-		if name := entry.Name(); entry.IsDir() && (name == "bin" || name == "node_modules" || name == "testdata" || name == ".git" || path == "mine") {
+		if entry.IsDir() && isForeign(path) {
 			return fs.SkipDir
 		}
 		if !entry.IsDir() && slices.Contains(extensions, filepath.Ext(path)) {
@@ -249,6 +258,26 @@ func tree(t *testing.T, extensions ...string) []string {
 		t.Fatalf("no %v files found", extensions)
 	}
 	return files
+}
+
+// isForeign reports whether a directory holds build output, dependencies or test data. The list must work
+// in a copy without git, so it repeats the directories of the .gitignore files.
+func isForeign(dir string) bool {
+	names := []string{".git", ".swc", ".well-known", "__pycache__", "bin", "dist", "node_modules", "testdata"}
+	return dir == "mine" || slices.Contains(names, filepath.Base(dir))
+}
+
+// Claim: the checks of the repository read no build output.
+func TestHygiene_SkipsBuildOutput(t *testing.T) {
+	t.Chdir(t.TempDir())
+	page := &fstest.MapFile{}
+	files := fstest.MapFS{"docs/page.md": page, "dist/site/page.md": page, "sdk/typescript/dist/page.md": page}
+	if err := os.CopyFS(".", files); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := tree(t, ".md"), []string{filepath.Join("docs", "page.md")}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 var generatedMark = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
