@@ -79,13 +79,7 @@ func TestBackup_Purge(t *testing.T) {
 		c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second}
 		}))
-		c.Eventually("a new cluster has the newest feature level", func() error {
-			status, err := c.Client().Cluster().Status(t.Context())
-			if err == nil && status.FeatureLevel < 2 {
-				err = errors.New("not yet")
-			}
-			return err
-		})
+		simtest.AwaitLevel(t, c.Client())
 		purged, fork := c.Client().Agent("purged"), c.Client().Agent("fork")
 		state := strings.Repeat("what both know; ", 100)
 		for i := range 3 {

@@ -16,7 +16,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/testutil"
@@ -80,12 +79,7 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.Eventually("the cluster has the level for blob files", func() error {
-			if level := cluster.FeatureLevel(c.Node(c.Leader())); level < table.Level3 {
-				return fmt.Errorf("it has level %d", level)
-			}
-			return nil
-		})
+		simtest.AwaitLevel(t, c.Client())
 		large := append([]byte(planted), noise(300<<10)...) // the state is large enough to be stored in a blob file
 		if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
 			t.Fatal(err)

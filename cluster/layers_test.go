@@ -26,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // layerCallers is the number of concurrent callers in [BenchmarkSaveByLayer].
@@ -117,12 +118,7 @@ func saveCommand(agent string, state []byte, head uint64) *history.Save {
 func startLayers(b *testing.B) (c *hawsertest.Cluster, leader int) {
 	b.Helper()
 	c = hawsertest.StartCluster(b, 3)
-	c.Eventually("the feature level rises", func() error {
-		if level := cluster.FeatureLevel(c.Node(c.Leader())); level < fsm.MaxLevel {
-			return fmt.Errorf("it is %d", level)
-		}
-		return nil
-	})
+	simtest.AwaitLevel(b, c.Client())
 	return c, c.Leader()
 }
 

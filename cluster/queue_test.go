@@ -14,7 +14,6 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
@@ -25,13 +24,7 @@ import (
 func startWithQueues(t *testing.T) *hawsertest.Cluster {
 	t.Helper()
 	c := simtest.StartCluster(t, 3)
-	c.Eventually("the feature level is raised", func() error {
-		status, err := c.Client().Cluster().Status(t.Context())
-		if err == nil && status.FeatureLevel < fsm.MaxLevel {
-			err = fmt.Errorf("the level is %d", status.FeatureLevel)
-		}
-		return err
-	})
+	simtest.AwaitLevel(t, c.Client())
 	return c
 }
 

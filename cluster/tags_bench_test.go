@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/tag"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 const chatsPerUser = 20
@@ -66,7 +67,7 @@ func taggedChats(b *testing.B, agents int) *hawsertest.Cluster {
 	b.Helper()
 	const callers = 500
 	c, state := hawsertest.StartCluster(b, 1), []byte("{}")
-	c.Eventually("the feature level rises", func() error { return fsm.RequireLevel(table.Level5, cluster.FeatureLevel(c.Node(0))) })
+	simtest.AwaitLevel(b, c.Client())
 	content := record.EncodeKeyframe(state)
 	var group errgroup.Group
 	for first := range callers {

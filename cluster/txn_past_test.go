@@ -22,10 +22,7 @@ func TestTxnOf_RemembersFinishedTransactions(t *testing.T) {
 	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1).Client()
-		waitFor(t, "a new cluster has the newest feature level", func() bool {
-			status, err := c.Cluster().Status(t.Context())
-			return err == nil && status.FeatureLevel >= 2
-		})
+		simtest.AwaitLevel(t, c)
 		var last hawser.PreparedID
 		attend(t, c, "a", client.Participant{
 			Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { last = req.Prepared; return nil, nil },

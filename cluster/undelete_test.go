@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a deleted agent can be restored unchanged and used again, unless it was deleted
@@ -19,10 +20,7 @@ import (
 func TestUndelete(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
-	waitFor(t, "a new cluster has the newest feature level", func() bool {
-		status, err := c.Cluster().Status(t.Context())
-		return err == nil && status.FeatureLevel >= 3
-	})
+	simtest.AwaitLevel(t, c)
 	ctx := t.Context()
 	a := c.Agent("a")
 	for i := range 70 { // save more versions than the cluster remembers for deduplicating retries

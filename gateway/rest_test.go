@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/codec/delta"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
@@ -150,7 +149,7 @@ func TestWaitingAndHistory(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
-		keepsHistory(t, c)
+		simtest.AwaitLevel(t, c.Client())
 		for _, name := range []string{"crew/buyer", "crew/mad", "crew/poet", "crew/well"} {
 			a.call("PUT", "/v1/state/"+name, "{}").want(t, 201, "")
 		}
@@ -293,16 +292,5 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("the poet is %q", got.body)
 		}
 		a.call("PUT", "/v1/state/poet", "free").want(t, 201, "") // a write without a fence still succeeds after the question was answered
-	})
-}
-
-// keepsHistory waits until a new cluster records its history, which begins shortly after startup.
-func keepsHistory(t *testing.T, c *hawsertest.Cluster) {
-	t.Helper()
-	c.Eventually("the cluster keeps a history", func() error {
-		if s, err := c.Client().Cluster().Status(t.Context()); err != nil || s.FeatureLevel < 2 {
-			return fmt.Errorf("feature level %d, %w", s.FeatureLevel, err)
-		}
-		return nil
 	})
 }

@@ -104,7 +104,7 @@ func TestResolveTransaction(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1, simtest.InMemory)
 		a := serve(t, c, 0)
-		keepsHistory(t, c)
+		simtest.AwaitLevel(t, c.Client())
 		lease := a.lease("60000")
 		var h held
 		a.call("PUT", "/v1/state/alice", "100").want(t, 201, "")

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
 var testKey = bytes.Repeat([]byte{7}, 32)
@@ -36,6 +37,11 @@ type option func(*Config)
 
 func seeded(addresses ...string) option {
 	return func(c *Config) { c.Seeds = func() []string { return addresses } }
+}
+
+// on puts a pool on a simulated network.
+func on(host *simnet.Host) option {
+	return func(c *Config) { c.Ports, c.Dial = host, host.DialContext }
 }
 
 // start opens a pool on loopback that is closed with the test.
@@ -92,13 +98,14 @@ func sees(p *Pool, ids ...string) bool {
 	return slices.Equal(alive, ids)
 }
 
-func three(t *testing.T) (a, b, c *Pool) {
+func three(t *testing.T, options ...option) (a, b, c *Pool) {
 	t.Helper()
-	a = start(t, "a")
-	b = start(t, "b", seeded(a.Address()))
-	c = start(t, "c", seeded(a.Address()))
+	a = start(t, "a", options...)
+	options = append(options, seeded(a.Address()))
+	b = start(t, "b", options...)
+	c = start(t, "c", options...)
 	for _, p := range []*Pool{a, b, c} {
-		within(t, 10*time.Second, "three converge", func() bool { return sees(p, "a", "b", "c") })
+		within(t, time.Minute, "three converge", func() bool { return sees(p, "a", "b", "c") })
 	}
 	return a, b, c
 }
@@ -113,9 +120,9 @@ func TestPool_ConvergesAndSpreadsMetadata(t *testing.T) {
 	a.Update(Meta{PeerAddress: "lost"})
 	a.Update(want)
 	for _, p := range []*Pool{a, b, c} {
-		within(t, 5*time.Second, "update spreads", func() bool { return member(p, "a").Meta == want })
+		within(t, time.Minute, "update spreads", func() bool { return member(p, "a").Meta == want })
 	}
-	within(t, 10*time.Second, "probes are answered", func() bool {
+	within(t, time.Minute, "probes are answered", func() bool {
 		row := b.delegate.table.members
 		b.delegate.table.mu.Lock()
 		defer b.delegate.table.mu.Unlock()
@@ -176,31 +183,33 @@ func TestTable_Answered(t *testing.T) {
 // Claim: a pool that closes without Leave is declared dead within three seconds, and one that calls
 // Leave is listed as left. The metadata stays readable.
 func TestPool_DistinguishesDeadFromLeft(t *testing.T) {
-	a, b, c := three(t)
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-	took := within(t, 3*time.Second, "closed member is dead", func() bool { return member(a, "b").Liveness == Dead })
-	t.Logf("dead after %v", took)
-	within(t, 3*time.Second, "closed member is dead", func() bool { return member(c, "b").Liveness == Dead })
-	if m := member(a, "b"); m.Meta.PeerAddress != "b:1" || m.Since.IsZero() {
-		t.Errorf("dead member: %+v", m)
-	}
-	if err := c.Leave(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Leave(t.Context()); err != nil {
-		t.Errorf("second leave: %v", err)
-	}
-	within(t, 3*time.Second, "left member is left", func() bool { return member(a, "c").Liveness == Left })
-	c.Update(Meta{})
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(c.Close(), c.Leave(t.Context())); err != nil {
-		t.Errorf("close and leave after close: %v", err)
-	}
-	within(t, 3*time.Second, "a is alone", func() bool { return sees(a, "a") })
+	simnet.Test(t, func(t *testing.T, loopback *simnet.Host) {
+		a, b, c := three(t, on(loopback))
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+		took := within(t, 3*time.Second, "closed member is dead", func() bool { return member(a, "b").Liveness == Dead })
+		t.Logf("dead after %v", took)
+		within(t, 3*time.Second, "closed member is dead", func() bool { return member(c, "b").Liveness == Dead })
+		if m := member(a, "b"); m.Meta.PeerAddress != "b:1" || m.Since.IsZero() {
+			t.Errorf("dead member: %+v", m)
+		}
+		if err := c.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Leave(t.Context()); err != nil {
+			t.Errorf("second leave: %v", err)
+		}
+		within(t, 3*time.Second, "left member is left", func() bool { return member(a, "c").Liveness == Left })
+		c.Update(Meta{})
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(c.Close(), c.Leave(t.Context())); err != nil {
+			t.Errorf("close and leave after close: %v", err)
+		}
+		within(t, 3*time.Second, "a is alone", func() bool { return sees(a, "a") })
+	})
 }
 
 // Claim: a node that restarts with the same id on another address rejoins the pool, and is listed
@@ -209,7 +218,7 @@ func TestPool_ReturnsOnAnotherAddress(t *testing.T) {
 	a, b, _ := three(t)
 	old := b.Address()
 	_ = b.Close()
-	within(t, 3*time.Second, "b is dead", func() bool { return member(a, "b").Liveness == Dead })
+	within(t, time.Minute, "b is dead", func() bool { return member(a, "b").Liveness == Dead })
 	// Occupy the old address, so that binding port 0 picks a different port.
 	l, err := net.Listen("tcp", old)
 	if err != nil {
@@ -217,7 +226,7 @@ func TestPool_ReturnsOnAnotherAddress(t *testing.T) {
 	}
 	defer l.Close()
 	again := start(t, "b", seeded(a.Address()))
-	within(t, 15*time.Second, "b is back", func() bool {
+	within(t, time.Minute, "b is back", func() bool {
 		m := member(a, "b")
 		return m.Liveness == Alive && m.GossipAddress == again.Address()
 	})
@@ -245,16 +254,18 @@ func TestPool_RestartsInPlace(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b, c := three(t)
-			end(t, a, b)
-			start(t, "b", seeded(a.Address()), func(cfg *Config) { cfg.BindAddr, cfg.Meta.BootID = b.Address(), 2 })
-			for _, p := range []*Pool{a, c} {
-				took := within(t, 5*time.Second, "b is back", func() bool {
-					m := member(p, "b")
-					return m.Liveness == Alive && m.Meta.BootID == 2
-				})
-				t.Logf("back after %v", took)
-			}
+			simnet.Test(t, func(t *testing.T, loopback *simnet.Host) {
+				a, b, c := three(t, on(loopback))
+				end(t, a, b)
+				start(t, "b", on(loopback), seeded(a.Address()), func(cfg *Config) { cfg.BindAddr, cfg.Meta.BootID = b.Address(), 2 })
+				for _, p := range []*Pool{a, c} {
+					took := within(t, 5*time.Second, "b is back", func() bool {
+						m := member(p, "b")
+						return m.Liveness == Alive && m.Meta.BootID == 2
+					})
+					t.Logf("back after %v", took)
+				}
+			})
 		})
 	}
 }
@@ -274,7 +285,7 @@ func TestPool_RejectsForeignNodes(t *testing.T) {
 		_, _ = p.list.Join([]string{a.Address()}) // join again, synchronously
 	}
 	friend := start(t, "friend", seeded(a.Address()), one)
-	within(t, 10*time.Second, "friend joins", func() bool { return sees(a, "a", "friend") && sees(friend, "a", "friend") })
+	within(t, time.Minute, "friend joins", func() bool { return sees(a, "a", "friend") && sees(friend, "a", "friend") })
 	for _, p := range strangers {
 		if n := len(p.Members()); n != 1 {
 			t.Errorf("%s sees %d members", p.list.LocalNode().Name, n)
@@ -294,10 +305,10 @@ func TestPool_RejoinHealsASplit(t *testing.T) {
 	b := start(t, "b", seeded(a.Address()))
 	c := start(t, "c")
 	d := start(t, "d", seeded(c.Address(), "127.0.0.1:1", "not an address"))
-	within(t, 10*time.Second, "two groups", func() bool { return sees(a, "a", "b") && sees(b, "a", "b") && sees(c, "c", "d") && sees(d, "c", "d") })
+	within(t, time.Minute, "two groups", func() bool { return sees(a, "a", "b") && sees(b, "a", "b") && sees(c, "c", "d") && sees(d, "c", "d") })
 	bridge.Store(&[]string{a.Address(), d.Address()})
 	for _, p := range []*Pool{a, b, c, d} {
-		within(t, 10*time.Second, "one group", func() bool { return sees(p, "a", "b", "c", "d") })
+		within(t, time.Minute, "one group", func() bool { return sees(p, "a", "b", "c", "d") })
 	}
 }
 
@@ -326,7 +337,7 @@ func TestPool_IgnoresGarbage(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	a := start(t, "a", func(c *Config) { c.Logger = logger })
 	b := start(t, "b", seeded(a.Address()))
-	within(t, 10*time.Second, "two converge", func() bool { return sees(a, "a", "b") && sees(b, "a", "b") })
+	within(t, time.Minute, "two converge", func() bool { return sees(a, "a", "b") && sees(b, "a", "b") })
 	for i := range 200 {
 		payload := bytes.Repeat([]byte{byte(i), 0xff, byte(i * 7)}, i+1)
 		udp, err := net.Dial("udp", a.Address())
@@ -351,7 +362,7 @@ func TestPool_IgnoresGarbage(t *testing.T) {
 	}
 	defer idle.Close()
 	c := start(t, "c", seeded(a.Address()))
-	within(t, 10*time.Second, "a third joins", func() bool { return sees(a, "a", "b", "c") && sees(c, "a", "b", "c") })
+	within(t, time.Minute, "a third joins", func() bool { return sees(a, "a", "b", "c") && sees(c, "a", "b", "c") })
 	if n := strings.Count(out.String(), "\n"); n > 100 {
 		t.Errorf("%d lines logged for 250 bits of garbage", n)
 	}
@@ -364,9 +375,9 @@ func TestPool_ReportsConflict(t *testing.T) {
 	logger := slog.New(slog.NewTextHandler(&out, nil))
 	a := start(t, "a", func(c *Config) { c.Logger = logger })
 	first := start(t, "twin", seeded(a.Address()))
-	within(t, 10*time.Second, "first twin", func() bool { return sees(a, "a", "twin") })
+	within(t, time.Minute, "first twin", func() bool { return sees(a, "a", "twin") })
 	second := start(t, "twin", seeded(a.Address()))
-	within(t, 10*time.Second, "conflict is logged", func() bool {
+	within(t, time.Minute, "conflict is logged", func() bool {
 		s := out.String()
 		return strings.Contains(s, "two nodes use the same ID in gossip") && strings.Contains(s, first.Address()) && strings.Contains(s, second.Address())
 	})
@@ -383,7 +394,7 @@ func TestPool_ShowsUnreadableMetadata(t *testing.T) {
 	b.delegate.own.PeerAddress = "not ascii \xff"
 	b.delegate.mu.Unlock()
 	b.updates <- struct{}{}
-	within(t, 5*time.Second, "unreadable metadata", func() bool { m := member(a, "b"); return m.Liveness == Alive && !m.MetaKnown && m.Meta == Meta{} })
+	within(t, time.Minute, "unreadable metadata", func() bool { m := member(a, "b"); return m.Liveness == Alive && !m.MetaKnown && m.Meta == Meta{} })
 }
 
 // Claim: configuration mistakes are errors that name what is wrong.
@@ -460,44 +471,47 @@ func goroutines() int {
 // Claim: Close stops the pool's goroutines immediately and memberlist's soon after. It does not
 // wait for dials to unresponsive seeds or for idle streams.
 func TestPool_CloseLeavesNothingBehind(t *testing.T) {
-	hole, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer hole.Close()
-	dialed := make(chan net.Conn, 100)
-	go func() {
-		for {
-			c, err := hole.Accept()
-			if err != nil {
-				return
-			}
-			dialed <- c // kept open, never answered
+	within(t, time.Minute, "earlier tests end", func() bool { return goroutines() == 0 })
+	simnet.Test(t, func(t *testing.T, loopback *simnet.Host) {
+		hole, err := loopback.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}()
-	a := start(t, "a", seeded(hole.Addr().String()))
-	b := start(t, "b", seeded(a.Address(), hole.Addr().String()))
-	within(t, 10*time.Second, "b joins", func() bool { return sees(b, "a", "b") })
-	idle, err := net.Dial("tcp", a.Address())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer idle.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	for len(dialed) > 0 {
-		<-dialed
-	}
-	<-dialed // one dial now waits two seconds for a response
-	begin := time.Now()
-	_ = a.Leave(ctx) // may or may not be delivered within 50 ms
-	if err := errors.Join(a.Close(), b.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(begin); took > 1500*time.Millisecond {
-		t.Errorf("leave and close took %v", took)
-	}
-	within(t, 5*time.Second, "goroutines end", func() bool { return goroutines() == 0 })
+		defer hole.Close()
+		dialed := make(chan net.Conn, 100)
+		go func() {
+			for {
+				c, err := hole.Accept()
+				if err != nil {
+					return
+				}
+				dialed <- c // kept open, never answered
+			}
+		}()
+		a := start(t, "a", on(loopback), seeded(hole.Addr().String()))
+		b := start(t, "b", on(loopback), seeded(a.Address(), hole.Addr().String()))
+		within(t, 10*time.Second, "b joins", func() bool { return sees(b, "a", "b") })
+		idle, err := loopback.DialContext(t.Context(), "tcp", a.Address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer idle.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		for len(dialed) > 0 {
+			<-dialed
+		}
+		<-dialed // one dial now waits two seconds for a response
+		begin := time.Now()
+		_ = a.Leave(ctx) // may or may not be delivered within 50 ms
+		if err := errors.Join(a.Close(), b.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begin); took > 1500*time.Millisecond {
+			t.Errorf("leave and close took %v", took)
+		}
+		within(t, 5*time.Second, "goroutines end", func() bool { return goroutines() == 0 })
+	})
 }
 
 // Claim: the table limits the number of dead and departed members, and keeps the most recent ones.

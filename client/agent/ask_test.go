@@ -76,10 +76,7 @@ func TestTurn_Ask(t *testing.T) {
 func TestTurn_AskImpact(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
-		eventually(t, "all nodes know who asks", func() bool {
-			status, err := c.Cluster().Status(t.Context())
-			return err == nil && status.FeatureLevel >= 2
-		})
+		simtest.AwaitLevel(t, c)
 		library, _ := config("library")
 		start(t, c, library, echo)
 		researcher, _ := config("researcher")

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var crashTrials = flag.Int("crash.trials", 2, "trials of TestRun_CrashToNextStep")
@@ -135,8 +136,8 @@ func (p *crashProcess) forget() {
 	}
 }
 
-// Claim: when an agent's process is killed, another process runs the next step within the TTL plus
-// 0.3 s (median of -crash.trials). It resumes from the saved state, so no step is missing.
+// Claim: when an agent's process is killed, another process resumes from the saved state, so no step is
+// missing. With ten or more trials (make takeover), the median delay is at most the TTL plus 0.3 s.
 func TestRun_CrashToNextStep(t *testing.T) {
 	testutil.Medium(t)
 	t.Parallel()
@@ -172,10 +173,40 @@ func TestRun_CrashToNextStep(t *testing.T) {
 	slices.Sort(gaps)
 	median, longest := gaps[len(gaps)/2], gaps[len(gaps)-1]
 	t.Logf("%d trials, TTL %v: killed -> next step %v median, %v at most", len(gaps), crashTTL, median.Round(time.Millisecond), longest.Round(time.Millisecond))
-	if len(gaps) >= 10 && median > crashTTL+300*time.Millisecond {
-		t.Errorf("median %v", median)
+	if len(gaps) >= 10 && (median > crashTTL+300*time.Millisecond || longest > crashTTL+3*time.Second) {
+		t.Errorf("median %v and max %v, want at most 0.3 s and 3 s more than the TTL", median, longest)
 	}
-	if longest > crashTTL+3*time.Second {
-		t.Errorf("at most %v", longest)
-	}
+}
+
+// Claim: when an agent's owner disappears without a release, a waiting instance runs the next step within
+// the TTL plus 0.3 s.
+func TestRun_NextStepWithinTTL(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		owner, disconnect := dialUntilCut(t, cluster)
+		cfg, first := config("a")
+		start(t, owner, cfg, func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			time.Sleep(50 * time.Millisecond)
+			return nil
+		})
+		eventually(t, "the owner works", func() bool { return len(first.of(agent.Saved)) > 3 })
+		cfg, second := config("a")
+		stepped := make(chan time.Time, 1)
+		start(t, dial(t, cluster), cfg, func(context.Context, *agent.Turn[tally]) error {
+			stepped <- time.Now()
+			return agent.Done
+		})
+		eventually(t, "the successor waits", func() bool { return len(second.of(agent.Waiting)) == 1 })
+		disconnected := time.Now()
+		disconnect()
+		select {
+		case at := <-stepped:
+			if gap := at.Sub(disconnected); gap < 0 || gap > cfg.TTL+300*time.Millisecond {
+				t.Errorf("the next step ran after %v, with a TTL of %v", gap, cfg.TTL)
+			}
+		case <-time.After(time.Minute):
+			t.Error("the successor ran no step")
+		}
+	})
 }

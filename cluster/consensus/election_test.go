@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,7 +28,7 @@ func TestCampaign_WinsAtOnce(t *testing.T) {
 	g.propose(first, 3, 10)
 	g.same(first)
 	second := g.members["n2"]
-	term := second.replica.Term()
+	term, campaigned := second.replica.Term(), time.Now()
 	if err := second.replica.Campaign(t.Context(), term); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func TestCampaign_WinsAtOnce(t *testing.T) {
 	if s.Leader != "n2" || !s.Leads || s.Candidate || s.Term <= term || lastIndex != second.replica.LastIndex() || lastTerm != s.Term {
 		t.Errorf("standing %+v", s)
 	}
-	if s := g.members["n3"].replica.ElectionState(); s.Leader != "n2" || s.Leads || time.Since(s.Contact) > 10*time.Second {
+	if s := g.members["n3"].replica.ElectionState(); s.Leader != "n2" || s.Leads || s.Contact.Before(campaigned) {
 		t.Errorf("standing of a follower %+v", s)
 	}
 }
@@ -49,7 +50,7 @@ func TestCampaign_WinsAtOnce(t *testing.T) {
 // Claim: Campaign fails on a leader, a standby, a non-member, a node in another term and a stopped
 // node. The leader and the term do not change.
 func TestCampaign_Refuses(t *testing.T) {
-	g := newGroup(t, 3, nil)
+	g := newGroup(t, 3, passive)
 	leader := g.leader()
 	g.propose(leader, 1, 10)
 	standby := g.start("n4")
@@ -82,18 +83,21 @@ func TestCampaign_Refuses(t *testing.T) {
 // Claim: a campaign that raft does not accept in time is never delivered, so it cannot depose a
 // later leader.
 func TestCampaign_NeverComesLate(t *testing.T) {
-	trans := &transport{consumer: make(chan raft.RPC), stopping: make(chan struct{})}
-	r := &Replica{trans: trans}
-	begin := time.Now()
-	err := r.sendToSelf(t.Context(), nil)
-	if took := time.Since(begin); err == nil || took < campaignTimeout || took > 10*campaignTimeout {
-		t.Fatalf("%v after %v", err, took)
-	}
-	select {
-	case rpc := <-trans.consumer:
-		t.Fatalf("raft got %v after all", rpc.Command)
-	default:
-	}
+	synctest.Test(t, func(t *testing.T) {
+		trans := &transport{consumer: make(chan raft.RPC), stopping: make(chan struct{})}
+		r := &Replica{trans: trans}
+		begin := time.Now()
+		err := r.sendToSelf(t.Context(), nil)
+		if took := time.Since(begin); err == nil || took != campaignTimeout {
+			t.Fatalf("%v after %v", err, took)
+		}
+		synctest.Wait()
+		select {
+		case rpc := <-trans.consumer:
+			t.Fatalf("raft got %v after all", rpc.Command)
+		default:
+		}
+	})
 }
 
 // A voter that is fetching a checkpoint accepts no entries. Repeated transfers to it fail

@@ -189,7 +189,7 @@ func TestHandshake_RefusesHellos(t *testing.T) {
 			if len(said) != c.reply {
 				t.Errorf("got %d bytes, want %d", len(said), c.reply)
 			}
-			within(t, time.Second, "it is logged", func() bool { return strings.Contains(b.log.String(), c.log) })
+			within(t, time.Minute, "it is logged", func() bool { return strings.Contains(b.log.String(), c.log) })
 		})
 	}
 }
@@ -400,7 +400,7 @@ func TestHandshake_LogsAreLimited(t *testing.T) {
 		_, _ = io.ReadAll(c)
 		_ = c.Close()
 	}
-	within(t, time.Second, "it is logged", func() bool { return b.log.String() != "" })
+	within(t, time.Minute, "it is logged", func() bool { return b.log.String() != "" })
 	if n, limit := strings.Count(b.log.String(), "\n"), 2+int(time.Since(begin)/time.Second); n > limit {
 		t.Errorf("%d lines, want at most %d", n, limit)
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
 var (
@@ -30,6 +31,7 @@ type node struct {
 	boot    uint64
 	address string
 	log     *lines
+	listen  func(ctx context.Context, network, address string) (net.Listener, error)
 
 	mu      sync.Mutex
 	cluster [16]byte
@@ -44,6 +46,11 @@ func secret(s string) option { return func(_ *node, c *Config) { c.Secret = []by
 
 func cluster(id [16]byte) option { return func(n *node, _ *Config) { n.cluster = id } }
 
+// on puts a node on a simulated network.
+func on(host *simnet.Host) option {
+	return func(n *node, c *Config) { n.listen, c.Dial = host.Listen, host.DialContext }
+}
+
 func allow(ids ...string) option {
 	return func(n *node, _ *Config) {
 		for _, id := range ids {
@@ -55,18 +62,20 @@ func allow(ids ...string) option {
 // start opens a node on loopback that is closed with the test.
 func start(tb testing.TB, id string, options ...option) *node {
 	tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	n := &node{id: id, address: l.Addr().String(), log: &lines{}, cluster: testCluster, allowed: map[string]bool{}, book: map[string]string{}}
+	n := &node{id: id, log: &lines{}, cluster: testCluster, allowed: map[string]bool{}, book: map[string]string{}}
+	n.listen = new(net.ListenConfig).Listen
 	cfg := Config{
-		Listener: l, Secret: testSecret, Identity: n.identity, AllowRaft: n.allow, Resolve: n.resolve,
+		Secret: testSecret, Identity: n.identity, AllowRaft: n.allow, Resolve: n.resolve,
 		Logger: slog.New(slog.NewTextHandler(n.log, nil)),
 	}
 	for _, o := range options {
 		o(n, &cfg)
 	}
+	l, err := n.listen(tb.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	cfg.Listener, n.address = l, l.Addr().String()
 	n.Port, err = Open(cfg)
 	if err != nil {
 		tb.Fatal(err)

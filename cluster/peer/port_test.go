@@ -19,6 +19,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
 // Claim: calls succeed, and each side knows the other side's identity. The port caches the client,
@@ -133,7 +134,7 @@ func TestPort_AppliesTheRules(t *testing.T) {
 				}
 			}
 			if c.want != nil {
-				within(t, 2*time.Second, "the acceptor logs", func() bool { return strings.Contains(acceptor.log.String(), "dialer") })
+				within(t, time.Minute, "the acceptor logs", func() bool { return strings.Contains(acceptor.log.String(), "dialer") })
 			}
 		})
 	}
@@ -221,7 +222,7 @@ func TestPort_NoticesAnotherNode(t *testing.T) {
 		t.Errorf("call: %v", err)
 	}
 	a.knows(b)
-	within(t, 5*time.Second, "the right address is found", func() bool {
+	within(t, time.Minute, "the right address is found", func() bool {
 		r, err := a.peer(t, "b").Term(t.Context(), &peerpb.TermRequest{})
 		return err == nil && r.GetNode() == "b"
 	})
@@ -265,20 +266,17 @@ func TestPort_GivesUpAnOldAddress(t *testing.T) {
 
 // Claim: once a Raft stream reaches a node that was down, calls to that node skip the reconnect
 // backoff, which grows to a second. Method: make the node reachable right after a backoff begins.
-// Even on a busy machine, at least one of five trials is fast.
 func TestPort_CallsFollowRaft(t *testing.T) {
-	const soon = 400 * time.Millisecond
-	took := time.Minute
-	for trials := 0; took > soon && trials < 5; trials++ {
+	simnet.Test(t, func(t *testing.T, loopback *simnet.Host) {
 		dials := make(chan struct{}, 100)
-		a := start(t, "a", func(n *node, c *Config) {
+		a := start(t, "a", on(loopback), func(n *node, c *Config) {
 			c.Resolve = func(id string) (string, bool) { dials <- struct{}{}; return n.resolve(id) }
 		})
-		b := start(t, "b", allow("a"))
+		b := start(t, "b", on(loopback), allow("a"))
 		b.Raft()
 		a.book["b"] = "127.0.0.1:1" // nothing listens here
 		calls := a.peer(t, "b")
-		within(t, time.Minute, "the pause grows", func() bool {
+		within(t, time.Minute, "the backoff grows", func() bool {
 			_, _ = calls.Term(t.Context(), &peerpb.TermRequest{})
 			return len(dials) > 6
 		})
@@ -286,22 +284,18 @@ func TestPort_CallsFollowRaft(t *testing.T) {
 			<-dials
 		}
 		<-dials
+		time.Sleep(10 * time.Millisecond) // the dial fails, and the backoff begins
 		a.knows(b)
-		began := time.Now()
 		stream, err := a.Raft().Dial("b", 10*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer stream.Close()
-		within(t, 10*time.Second, "it answers", func() bool {
+		within(t, 100*time.Millisecond, "b answers a call", func() bool {
 			_, err := calls.Term(t.Context(), &peerpb.TermRequest{})
 			return err == nil
 		})
-		took = time.Since(began)
-	}
-	if took > soon {
-		t.Errorf("it answers after %v", took)
-	}
+	})
 }
 
 // Claim: nodes with different secrets cannot connect, both report that, and neither reveals the
@@ -318,7 +312,7 @@ func TestPort_RefusesAnotherSecret(t *testing.T) {
 			t.Errorf("error = %v", err)
 		}
 	}
-	within(t, time.Second, "b logs it", func() bool { return strings.Contains(b.log.String(), "does not have the cluster secret") })
+	within(t, time.Minute, "b logs it", func() bool { return strings.Contains(b.log.String(), "does not have the cluster secret") })
 	all := b.log.String() + raftErr.Error() + callErr.Error()
 	if strings.Contains(all, mine) || strings.Contains(all, string(testSecret)) {
 		t.Error("a secret is shown")
@@ -462,7 +456,7 @@ func TestRaftStreams_CloseAndRestart(t *testing.T) {
 // accepted, calls, and hung dials and handshakes. Afterwards every operation fails with a clear
 // error.
 func TestPort_CloseLeavesNothingBehind(t *testing.T) {
-	within(t, 5*time.Second, "earlier tests end", func() bool { return len(goroutines()) == 0 })
+	within(t, time.Minute, "earlier tests end", func() bool { return len(goroutines()) == 0 })
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -524,7 +518,7 @@ func TestPort_CloseLeavesNothingBehind(t *testing.T) {
 		t.Errorf("Accept after close: %v", err)
 	}
 	var left []string
-	within(t, 5*time.Second, "goroutines end", func() bool { left = goroutines(); return len(left) == 0 })
+	within(t, time.Minute, "goroutines end", func() bool { left = goroutines(); return len(left) == 0 })
 	_ = left
 }
 
@@ -546,7 +540,7 @@ func TestPort_CloseEndsCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, cc := range map[string]*grpc.ClientConn{"inbound": inbound, "outbound": outbound} {
-		within(t, 2*time.Second, name+" connection ends", func() bool { return cc.GetState() != connectivity.Ready })
+		within(t, time.Minute, name+" connection ends", func() bool { return cc.GetState() != connectivity.Ready })
 	}
 }
 

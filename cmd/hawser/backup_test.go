@@ -4,7 +4,6 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/snapshotcmd"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a manual backup is listed with the scheduled backups, and is a valid archive.
@@ -70,13 +70,7 @@ func TestBackup_Purged(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: place, Every: 6 * time.Hour, Keep: 30 * 24 * time.Hour}
 	}))
-	c.Eventually("a new cluster has the newest feature level", func() error {
-		status, err := c.Client().Cluster().Status(t.Context())
-		if err == nil && status.FeatureLevel < 2 {
-			err = errors.New("not yet")
-		}
-		return err
-	})
+	simtest.AwaitLevel(t, c.Client())
 	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0)}
 	for name, args := range map[string][]string{"kept": nil, "purged": {"--purge"}} {
 		if _, err := c.Client().Agent(name).Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {

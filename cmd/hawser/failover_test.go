@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/benchcmd"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdtest"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
@@ -28,10 +28,10 @@ import (
 
 var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in TestFailover_Trials, and as many freezes")
 
-// Claim: writes resume soon after the leader is killed or frozen. The time limit is shorter than
-// Raft's own election timeout, so a single trial proves that failure detection works. Method: run
-// "bench failover" against all nodes during the fault, and then bring the node back. `make
-// failover` runs many trials, and prints and checks their distribution.
+// Claim: writes resume after the leader's process is killed, frozen or stopped. Method: run "bench
+// failover" against all nodes during the fault, and then bring the node back. `make failover` runs many
+// trials, and checks how long writes paused. TestCluster_FailsOverQuickly in package cluster checks that
+// in virtual time.
 func TestFailover_Trials(t *testing.T) {
 	testutil.Long(t)
 	if runtime.GOOS == "windows" {
@@ -40,22 +40,21 @@ func TestFailover_Trials(t *testing.T) {
 	f := startCluster(t, 3)
 	for _, fault := range []struct {
 		name             string
-		once             time.Duration // time limit for a single failover on a busy machine
 		middle, longest  time.Duration // limits for the median and the maximum of many trials on an idle machine
 		strike, recovery func(leader int) error
 	}{
 		{
-			"killed", 2500 * time.Millisecond, 300 * time.Millisecond, 800 * time.Millisecond,
+			"killed", 300 * time.Millisecond, 800 * time.Millisecond,
 			func(i int) error { return f.Process(i).Kill() },
 			f.Start,
 		},
 		{
-			"frozen", 4500 * time.Millisecond, 1300 * time.Millisecond, 2500 * time.Millisecond,
+			"frozen", 1300 * time.Millisecond, 2500 * time.Millisecond,
 			func(i int) error { return f.Process(i).Signal(syscall.SIGSTOP) },
 			func(i int) error { return f.Process(i).Signal(syscall.SIGCONT) },
 		},
 		{
-			"stopped gracefully", 1500 * time.Millisecond, 100 * time.Millisecond, 100 * time.Millisecond,
+			"stopped gracefully", 100 * time.Millisecond, 100 * time.Millisecond,
 			func(i int) error {
 				ctx, cancel := context.WithTimeout(t.Context(), cmdtest.CommandTimeout)
 				defer cancel()
@@ -65,12 +64,12 @@ func TestFailover_Trials(t *testing.T) {
 		},
 	} {
 		t.Run(fault.name, func(t *testing.T) {
-			f.checkFailover(t, fault.once, fault.middle, fault.longest, fault.strike, fault.recovery)
+			f.checkFailover(t, fault.middle, fault.longest, fault.strike, fault.recovery)
 		})
 	}
 }
 
-// Claim: a leader that is silently cut off from the network is replaced soon. Method: the same as
+// Claim: a leader that is silently cut off from the network is replaced. Method: the same as
 // in TestFailover_Trials, with each node in its own network namespace.
 func TestFailover_Cut(t *testing.T) {
 	testutil.Long(t)
@@ -101,13 +100,12 @@ func TestFailover_Cut(t *testing.T) {
 	}
 	dir := t.TempDir()
 	f := startClusterWith(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
-	f.checkFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
+	f.checkFailover(t, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
-// checkFailover injects one kind of fault repeatedly, and checks how long writes were unavailable.
-// A single trial must stay within the first limit, which allows for a busy machine. With many
-// trials, the other two limits apply to the median and the maximum.
-func (f *testCluster) checkFailover(t *testing.T, once, median, longest time.Duration, inject, recovery func(int) error) {
+// checkFailover injects one kind of fault repeatedly. With 30 or more trials, it checks the median and the
+// maximum of the times in which writes were unavailable. Those limits need an idle machine.
+func (f *testCluster) checkFailover(t *testing.T, median, longest time.Duration, inject, recovery func(int) error) {
 	t.Helper()
 	var gaps []time.Duration
 	for range *failoverTrials {
@@ -116,9 +114,6 @@ func (f *testCluster) checkFailover(t *testing.T, once, median, longest time.Dur
 	slices.Sort(gaps)
 	p50, maxGap := gaps[len(gaps)/2], gaps[len(gaps)-1]
 	t.Logf("%d trials: longest gap p50 %v, max %v; all: %v", len(gaps), p50, maxGap, gaps)
-	if maxGap > once {
-		t.Errorf("%v without a write, the limit is %v", maxGap, once)
-	}
 	if len(gaps) >= 30 && (p50 > median || maxGap > longest) {
 		t.Errorf("p50 %v and max %v, wanted are %v and %v", p50, maxGap, median, longest)
 	}
@@ -133,7 +128,15 @@ func (f *testCluster) failover(t *testing.T, inject, recovery func(int) error) t
 	timer := time.AfterFunc(1500*time.Millisecond+rand.N(500*time.Millisecond), func() { struck <- inject(leader) })
 	defer timer.Stop()
 	got := f.want(t, cmdutil.ExitOK, "", "bench", "failover", "--duration", "4s", "-o", "json")
-	if err := errors.Join(<-struck, recovery(leader)); err != nil {
+	if err := <-struck; err != nil {
+		t.Fatal(err)
+	}
+	probe := f.dial(t, "probe").Agent("probe")
+	eventually(t, func() bool { // the leader is still down
+		_, err := probe.Save(t.Context(), nil, client.Overwrite())
+		return err == nil
+	})
+	if err := recovery(leader); err != nil {
 		t.Fatal(err)
 	}
 	var r benchcmd.FailoverResult

@@ -15,7 +15,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/snapshot"
@@ -46,12 +45,7 @@ func archiveOf(t *testing.T, withWork bool, fill func(*testing.T, *client.Client
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
-		cluster.Eventually("the newest feature level", func() error {
-			if level := must(c.Cluster().Status(t.Context())).FeatureLevel; level < fsm.MaxLevel {
-				return fmt.Errorf("level %d", level)
-			}
-			return nil
-		})
+		simtest.AwaitLevel(t, c)
 		fill(t, c)
 		export := c.Export
 		if withWork {

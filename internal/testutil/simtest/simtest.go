@@ -19,15 +19,11 @@ package simtest
 
 import (
 	"net/http"
-	"net/netip"
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/hawserdb/hawser/internal/async"
-	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
@@ -39,11 +35,6 @@ var loopback atomic.Pointer[simnet.Host]
 func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
-	if testutil.Race {
-		// The race detector crashes when two processors run the timers of one synctest bubble at
-		// once (Go 1.26).
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
 	machine := http.DefaultClient.Transport
 	http.DefaultClient.Transport = &http.Transport{DialContext: DialContext, DisableKeepAlives: true, DisableCompression: true}
 	async.VirtualTime = true
@@ -54,13 +45,9 @@ func Run(t *testing.T, f func(t *testing.T)) {
 		runtime.GC() // the second collection empties the pools
 		runtime.GC()
 	}()
-	today := time.Now()
-	synctest.Test(t, func(t *testing.T) {
-		// Advance the virtual clock to the real date. A synctest bubble starts in the year 2000,
-		// and Raft's metrics, which are process-wide, would step through every year since then.
-		time.Sleep(time.Until(today.Truncate(time.Second)))
-		loopback.Store(simnet.New(0).Host(netip.AddrFrom4([4]byte{127, 0, 0, 1})))
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its probe goroutines
+	simnet.Test(t, func(t *testing.T, host *simnet.Host) {
+		t.Helper()
+		loopback.Store(host)
 		f(t)
 	})
 }
