@@ -1,12 +1,13 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads the signatures of a program's functions."""
+"""Reads the signatures of a program's functions, and the annotations of its classes."""
 
 from __future__ import annotations
 
 import inspect
 import sys
+import typing
 from collections.abc import Callable
 from typing import Any
 
@@ -23,3 +24,15 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
     if sys.version_info >= (3, 14):
         return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=annotationlib.Format.FORWARDREF)
     return inspect.signature(function, follow_wrapped=follow_wrapped)
+
+
+def hints_of(cls: type, local_names: dict[str, Any] | None = None) -> dict[str, Any]:
+    """Return the types of a class's fields. From Python 3.14 on, a name that exists only for type checkers is a ``ForwardRef``."""
+    if sys.version_info >= (3, 14):
+        return typing.get_type_hints(cls, localns=local_names, format=annotationlib.Format.FORWARDREF)
+    return typing.get_type_hints(cls, localns=local_names)
+
+
+def missing_type(hint: typing.ForwardRef) -> str:
+    """Return the text of the error for a value whose type exists only for type checkers."""
+    return f"the type {hint.__forward_arg__} is needed to restore the value; import it outside of TYPE_CHECKING"

@@ -23,6 +23,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from .._base.errors import Invalid
+from .._base.signatures import hints_of, missing_type
 
 TypeVars = Mapping[Any, Any]  # the arguments of a generic class, by its type variables
 COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
@@ -51,6 +52,8 @@ def _mismatch(path: str, value: Any, hint: Any, reason: str = "") -> Invalid:
 
 def _convert(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
     hint = _unwrap(hint, variables)
+    if isinstance(hint, typing.ForwardRef) and value is not None:
+        raise Invalid(f"{path}: {missing_type(hint)}")
     kind, args = typing.get_origin(hint) or hint, typing.get_args(hint)
     if kind is typing.Annotated:
         return _at(path, value, args[0], variables)
@@ -120,7 +123,7 @@ def _record(path: str, value: Any, kind: Any, variables: TypeVars) -> Any:
         value = dict(zip(typing.cast("Any", kind)._fields[: len(value)], value, strict=True))
     if not isinstance(value, Mapping):
         raise _mismatch(path, value, kind)
-    hints = typing.get_type_hints(kind, localns={kind.__name__: kind} if "<locals>" in kind.__qualname__ else None)
+    hints = hints_of(kind, {kind.__name__: kind} if "<locals>" in kind.__qualname__ else None)
     fields = {name: _at(f"{path}.{name}", item, hints.get(name, Any), variables) for name, item in value.items()}
     if is_dict:
         if missing := [

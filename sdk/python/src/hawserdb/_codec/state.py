@@ -17,6 +17,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from .._base.errors import Invalid
+from .._base.signatures import hints_of, missing_type
 
 JSON, BYTES = "application/json", "application/octet-stream"
 BINARY = (bytes, bytearray, memoryview)
@@ -177,12 +178,14 @@ def convert(value: Any, kind: Any) -> Any:
         return tuple(convert(item, k) for item, k in zip(value, kinds, strict=True))
     if origin is dict:
         return {key: convert(item, args[1]) for key, item in value.items()}
+    if isinstance(kind, typing.ForwardRef) and value is not None:
+        raise NameError(missing_type(kind))  # a union would skip a TypeError
     if not isinstance(kind, type):
         return value
     if dataclasses.is_dataclass(kind):
         if not isinstance(value, Mapping):
             raise TypeError(f"{kind.__name__} requires a JSON object, not {type(value).__name__}")
-        hints = typing.get_type_hints(kind)
+        hints = hints_of(kind)
         known = {f.name: convert(value[f.name], hints[f.name]) for f in dataclasses.fields(kind) if f.init and f.name in value}
         return kind(**known)
     if issubclass(kind, enum.Enum):
