@@ -237,20 +237,34 @@ def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program,
     assert (found if has_key else program.answer("keep"), calls) == ("anna", ["anna"])
 
 
-@pytest.mark.parametrize("call", ["Account(name).balance()", "run.step(name, lambda: note(name))", "fetch(name)"])
-def test_tasks_may_pass_a_semaphore_in_another_order(program, call):
+@pytest.mark.parametrize(
+    ("call", "asks"),
+    [
+        ("run.step(name, lambda: note(name))", False),
+        ("run.step(name, note, name)", False),
+        ("run.step(name, note, name, once=True)", True),
+        ("Account(name).balance()", True),
+        ("fetch(name)", True),
+    ],
+)
+def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_person(program, call, asks):
     lines = [
-        "slots, found = asyncio.Semaphore(2), {}",
+        "slots, found, arrivals = asyncio.Semaphore(2), {}, ORDERS.pop()",
         "async def one(name):",
+        "    for _ in range(arrivals.index(name)): await asyncio.sleep(0)",
         "    async with slots:",
         f"        found[name] = await {call}",
         "        await run.sleep(DAY * (name in 'cd'), key=name)",
-        "await asyncio.gather(*map(one, ORDERS.pop()))",
+        "await asyncio.gather(*map(one, 'abcdef'))",
         "return found",
     ]
     top = account() + "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n    return note(name)"
     assert program.deploy(*lines, top=top) == "sleeping"
-    assert (program.go(days=2), sorted(calls)) == ({name: name for name in "abcdef"}, [*"abcdef"])
+    found = program.go(days=2)
+    if asks:
+        assert (durable.status("a").state, sorted(calls)) == ("waiting", [*"abcd"])
+    else:
+        assert (found, sorted(calls)) == ({name: name for name in "abcdef"}, [*"abcdef"])
 
 
 @pytest.mark.parametrize(
@@ -302,6 +316,55 @@ def test_a_changed_sleep_counts_from_its_start_or_ends_by_its_deadline(program, 
     program.deploy("await run.sleep(10 * DAY)")
     program.deploy(f"await run.sleep({new} * DAY)", days=5)
     assert (program.go(end - 0.1), program.go(end + 0.1)) == ("sleeping", None)
+
+
+AUDIT = "await run.step('audit', note, 'audit')"
+REMIND = "await run.step('remind', note, 'remind')", "return await run.ask('Approve?')"
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (["await run.sleep(30 * DAY)"], [AUDIT, "await run.sleep(29 * DAY)"]),
+        (["await run.sleep(30 * DAY + random.random())"], [AUDIT, "await run.sleep(30 * DAY + random.random())"]),
+        (["await run.step('old', int)", "await run.sleep(30 * DAY)"], ["await run.sleep(29 * DAY)"]),
+        (["await run.sleep(30 * DAY)"], ["await run.sleep(30 * DAY, key='trial')"]),
+        (["await run.receive(timeout=30 * DAY)"], [AUDIT, "await run.receive(timeout=29 * DAY)"]),
+    ],
+    ids=["added step", "jitter", "removed step", "added key", "receive"],
+)
+@pytest.mark.parametrize("answer", ["keep", "again"])
+def test_a_finished_wait_starts_again_only_if_a_person_says_so(program, old, new, answer):
+    program.deploy(*old, *REMIND)
+    assert program.go(days=31) == "Approve?"
+    durable.answer("a", "yes")
+    assert "Keep its end, or wait again?" in program.deploy(*new, *REMIND)
+    assert program.answer(answer) == ("yes" if answer == "keep" else "sleeping")
+    assert answer == "keep" or program.go(days=31) == "yes"
+    assert calls.count("remind") == 1
+
+
+@pytest.mark.parametrize(("new", "end"), [(14, 14), (8, 10)])
+def test_a_sleep_in_progress_keeps_its_start_if_a_person_says_so(program, new, end):
+    program.deploy("await run.sleep(10 * DAY)")
+    assert "Keep its end" in program.deploy(AUDIT, f"await run.sleep({new} * DAY)", days=5)
+    durable.answer("a", "keep")
+    assert (program.go(5), program.go(end - 0.1), program.go(end + 0.1)) == ("sleeping", "sleeping", None)
+
+
+def test_a_kept_receive_keeps_its_message_in_later_replays(program):
+    program.deploy("found = await run.receive(timeout=DAY)", WAIT)
+    program.send("first")
+    program.deploy(AUDIT, "found = await run.receive(timeout=2 * DAY)", WAIT, "return found")
+    assert (program.answer("keep"), program.go(days=901)) == ("sleeping", "first")
+
+
+def test_an_added_sleep_needs_no_person_if_the_recorded_one_is_still_in_the_code(program):
+    old = "await run.step('begin', int)", "await run.sleep(30 * DAY)", *REMIND
+    program.deploy(*old)
+    assert program.go(days=31) == "Approve?"
+    durable.answer("a", "yes")
+    assert (program.deploy(AUDIT, "await run.sleep(DAY)", *old), program.go(days=2)) == ("sleeping", "yes")
 
 
 def test_a_removed_sleep_does_not_end_an_equal_one_after_the_next_question(program):

@@ -445,6 +445,37 @@ async def timeout_block(run: durable.AsyncRun) -> Any:
         return await search_async("timeout_block.b", first)
 
 
+@durable.step
+async def new_key(name: str) -> str:
+    return await work_async(name)
+
+
+@durable.step
+def format_with(name: str, message: Callable[[str], Any]) -> str:
+    return work(name, message("ada"))
+
+
+@plan()
+@durable.workflow
+async def equal_calls_in_branches(run: durable.AsyncRun) -> Any:
+    slot = asyncio.Lock()
+
+    async def bill(order: str) -> str:
+        async with slot:
+            key = await new_key("equal_calls_in_branches.key")
+            await run.sleep(0.005)
+            return await search_async(f"equal_calls_in_branches.{order}", key)
+
+    return sorted([await billed for billed in asyncio.as_completed([bill(order) for order in "abc"])])
+
+
+@plan()
+@durable.workflow
+def lambda_with_two_spellings(run: durable.Run) -> Any:
+    first = format_with("lambda_with_two_spellings.a", lambda user: {"to": user, "text": "hello"})
+    return run.step("b", lambda: work("lambda_with_two_spellings.b", {"to": first, "text": "hello"}))
+
+
 def in_pool(function: Callable[..., Any], *arguments: Sequence[Any]) -> list[Any]:
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         return [*pool.map(function, *arguments)]

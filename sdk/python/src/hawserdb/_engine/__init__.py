@@ -11,8 +11,8 @@ The package uses no thread, clock, randomness or I/O, and imports only ``_base.e
     step        the life of one operation, from its turn to its outcome
     scope       the operations of one call of a workflow or of a step
     agenda      orders messages and timers
-    matcher     the replay rules of format 4, with identities, calls, waits, branches and order
+    matcher     the replay rules of format 4, with identities, calls, waits, branches, labels and order
     legacy      the replay rules of formats 1 to 3
     retry       reopens a failed run
-    questions   withdraws the questions that a deploy has removed
+    questions   numbers equal questions, and withdraws the questions that a deploy has removed
 """

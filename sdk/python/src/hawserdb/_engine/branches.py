@@ -8,6 +8,7 @@ These fields of format 4 locate an operation. The field ``asked`` of the run has
     anchor  a digest of the key of the previous step, question or child in its branch
     place   the number of waits before it, including itself; an operation that a deploy has added has its anchor's number
     side    it was reached on another task or thread than that of the scope's function
+    branch  the label of that task or thread; see :mod:`.labels`
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from typing import NamedTuple
 
 from .calls import Calls
 from .journal import Record, Records, short_digest
+from .labels import Branch
 from .operation import Program
 from .scope import Scope
 from .waits import Waits
@@ -52,13 +54,14 @@ class Branches:
         """Return the state of the branch whose last operation has a key."""
         return self._points.get(previous) or Point()
 
-    def locate(self, previous: str, *, is_side: bool, is_wait: bool = False) -> Record:
+    def locate(self, previous: str, branch: Branch, *, is_side: bool, is_wait: bool = False) -> Record:
         """Return the fields for a new operation."""
         point = self.point(previous)
         place = (point.place if self._waits.any_after(point.place) else self._places) + is_wait
         self._places = max(self._places, place)
         fields = {"anchor": point.anchor, "place": place, "side": is_side}
-        return {"lead": self._scope.lead(point.time), **{name: value for name, value in fields.items() if value}}
+        found = {"lead": self._scope.lead(point.time), **{name: value for name, value in fields.items() if value}}
+        return found | {"branch": branch.name} if is_side else found
 
     def advance(self, previous: str, key: str, record: Record, *, is_anchor: bool) -> None:
         """Record that a branch has passed an operation."""

@@ -10,6 +10,7 @@ These fields of format 4 identify a call:
     state   two digests of simple values: in the closure and self, and also in arguments that are compared only by class
     others  digests of the other decorated functions that had the same short name
     code    the digest of the workflow's file, where a rule needs it
+    portable    the fields fn and state as all releases of Python spell them, if the name of a lambda makes that differ
 """
 
 from __future__ import annotations
@@ -19,8 +20,9 @@ import itertools
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from .journal import Record, Records, has_outcome, settled, short_digest
-from .operation import Operation, Program
+from .journal import Record, Records, has_outcome, only, settled, short_digest
+from .labels import ANY, UNNUMBERED, Owners, label_of
+from .operation import Operation, Program, Spelling
 from .scope import Scope
 
 MAX_COMPARED = 100  # records that one call is compared with
@@ -51,14 +53,26 @@ class Calls:
         self._side_anchors = {short_digest(key) for key, record in records.items() if "side" in record}
         self._presented: set[str] = set()  # the states of the calls that this replay has reached
         self._reordered: set[str] = set()  # the functions whose calls this replay has left to queued tasks
-        self.called: set[str] = set()
-        """The functions that this replay has reached."""
+        self._called: set[str] = set()  # the functions that this replay has reached
+        self._owners = Owners()
+        self._recorded_branches = {label_of(record) for record in scope.records.values()}
+        self._active_branches: set[str] = set()  # the branches that have reached an operation in this replay
+        self._unnumbered: dict[Index, list[str]] = collections.defaultdict(list)  # the calls of such branches, by identity
+        self._portable: dict[str, str] = {}  # the portable name of each function
+        self._spellings = {_spelling_of(record) for record in records.values()}
+        self._by_portable: dict[Spelling, Spelling] = {}
         self._binding = {key for key in settled(scope.records) if key in records and _is_binding(records[key])}
         for number, name, key in sorted((*scope.parse_key(key), key) for key in records):
             self._numbers[key], self._indexes[key] = number, [*self._indexes_of(name, record := records[key])]
             self._by_anchor[record.get("anchor", ""), record["fn"], record["args"], "side" in record].append(key)
             for index in self._indexes[key]:
                 self._free[index][key] = None
+            self._owners.add(_identity_of(record), label_of(record))
+            if label_of(record) == UNNUMBERED and "call" in record:
+                self._unnumbered[_identity_of(record)].append(key)
+            portable = Spelling(*record.get("portable", _spelling_of(record)))
+            self._by_portable.setdefault(portable, _spelling_of(record))
+            self._portable[record["fn"]] = portable.function
 
     def _indexes_of(self, name: str, record: Record) -> Iterator[Index]:
         function, anchor, digests = record.get("fn", ""), record.get("anchor", ""), record["args"].split(" ")
@@ -69,10 +83,22 @@ class Calls:
         self._states[function, digests[0], owner].add(state)
         yield from [("name", name, function), ("anchor", anchor), ("anchor", anchor, function)]
         for digest in digests:
-            yield from [("args", function, digest), ("call", name, function, digest), ("call", name, function, digest, state)]
+            call, label = (name, function, digest), label_of(record)
+            yield from [("args", function, digest), ("call", *call), ("state", *call, state)]
+            yield from [("branch", label, *call), ("branch", label, *call, state)]
         yield from [("once",)] if "once" in record else []
         if not (has_outcome(record) or record.keys() & {"once", "unkept", "child", "cancelled"}):
             yield ("began",) if "began" in record else ("ready", anchor)
+
+    def adopt_spelling(self, op: Operation, portable: Spelling) -> None:
+        """Give a call the spelling under which another release of Python has recorded it."""
+        if op.spelling not in self._spellings and (recorded := self._by_portable.get(portable)):
+            op.function, op.origin = recorded.function, op.origin._replace(owner=recorded.owner, state=recorded.state)
+
+    def note_reached(self, op: Operation) -> None:
+        """Record that the program has reached an operation."""
+        self._called.add(op.function)
+        self._active_branches.add(op.branch.label)
 
     def take(self, key: str) -> None:
         """Record that a record is no longer free."""
@@ -91,7 +117,7 @@ class Calls:
         """Yield the free records with an anchor, except those that the queued tasks of an idle ``program`` may own."""
         for key in self._find("anchor", anchor):
             record = self._records[key]
-            is_in_use = "side" in record and (self._has_same_code(key) or record["fn"] in self.called)
+            is_in_use = "side" in record and (self._has_same_code(key) or record["fn"] in self._called)
             if not (is_in_use and program and program.has_queued_tasks):
                 yield key
 
@@ -113,27 +139,66 @@ class Calls:
         if successor and not (key and is_first) and _state_of(self._records[successor])[1] not in self._presented:
             return successor
         key = key or self.similar(op, anchor, None)
-        owner, state = _state_of(self._records.get(key, {}))
-        return key if key and (state == op.origin.state or (owner == op.origin.owner and not self._has_twins(op, key))) else ""
+        if not key or self._is_foreign(op, key):
+            return ""
+        owner, state = _state_of(self._records[key])
+        return key if state == op.origin.state or (owner == op.origin.owner and not self._has_twins(op, key)) else ""
+
+    def _is_foreign(self, op: Operation, key: str) -> bool:
+        """Report whether another branch has recorded a call."""
+        return label_of(self._records[key]) not in (op.branch.label, ANY)
+
+    def _is_reserved(self, op: Operation, key: str, *, is_idle: bool) -> bool:
+        """Report whether a call must leave a record to the branch that has recorded it.
+
+        A branch without any record also leaves it to a branch that has not begun yet, as behind a semaphore.
+        """
+        record = self._records[key]
+        if self._owners.is_reserved(_identity_of(record), label_of(record), op.branch):
+            return True
+        return is_idle and op.branch.label not in self._recorded_branches and self._awaits_its_branch(op, key)
+
+    def _awaits_its_branch(self, op: Operation, key: str) -> bool:
+        """Report whether unchanged code has started the branch of a record, and that branch has not reached any operation."""
+        record = self._records[key]
+        label = label_of(record)
+        return "side" in record and label in op.branch.started and label not in self._active_branches and self._has_same_code(key)
+
+    def pop_ambiguous(self, key: str, *, is_settled: bool) -> list[str]:
+        """Return the equal calls whose outcomes unnumbered branches may exchange with that of a record.
+
+        If a person has allowed that, the calls ``is_settled``, and are not returned again.
+        """
+        identity = _identity_of(self._records[key])
+        keys = self._unnumbered.get(identity, [])
+        records = [self._records[each] for each in keys]
+        outcomes = [only(record, "result", "error", "child") for record in records]
+        is_ambiguous = len({record["branch"] for record in records}) > 1 and any(each != outcomes[0] for each in outcomes)
+        if is_settled or not is_ambiguous:
+            self._unnumbered.pop(identity, None)
+        return keys if is_ambiguous else []
 
     def _successor(self, op: Operation, anchor: str) -> str:
         """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
         keys = self._by_anchor.get((anchor, op.function, op.args, op.is_side), [])
-        if len(keys) != 1 or keys[0] not in self._indexes or not self._has_same_code(keys[0]):
+        if len(keys) != 1 or keys[0] not in self._indexes or not self._has_same_code(keys[0]) or self._is_foreign(op, keys[0]):
             return ""
         return keys[0] if "call" in self._records[keys[0]] and (anchor in self._side_anchors or not op.is_side) else ""
 
     def similar(self, op: Operation, anchor: str, program: Program | None) -> str:
-        """Return a record that differs from a call only in its objects' state, which may hold a counter or a time.
+        """Return a record that differs from a call only in its branch, or in its objects' state, which may hold a counter.
 
         Another state means another call if the workflow's file has changed too, or if queued tasks may own such records.
         """
 
-        def rank(key: str) -> tuple[bool, bool]:
-            return _state_of(self._records[key])[0] != op.origin.owner, self._records[key].get("anchor", "") != anchor
+        def rank(key: str) -> tuple[bool, ...]:
+            owner, state = _state_of(self._records[key])
+            has_other_anchor = self._records[key].get("anchor", "") != anchor
+            return owner != op.origin.owner, state != op.origin.state, self._is_foreign(op, key), has_other_anchor
 
         keys = [key for key in self._equal(op, self._names_of(op)) if not rank(key)[0] or self._has_same_code(key)]
-        if (key := min(keys, key=rank, default="")) and "side" in self._records[key] and self._has_twins(op, key):
+        key = min((key for key in keys if not self._is_reserved(op, key, is_idle=bool(program))), key=rank, default="")
+        if key and rank(key)[1] and "side" in self._records[key] and self._has_twins(op, key):
             if program and program.has_queued_tasks:
                 self._reordered.add(op.function)
             if op.function in self._reordered:
@@ -154,7 +219,8 @@ class Calls:
 
     def _vanished(self, op: Operation, *index: str) -> list[str]:
         """Return the recorded functions that the code no longer has."""
-        return [name for name in self._functions.get(index, ()) if name != op.function and not self._code.has_function(name)]
+        names = (name for name in self._functions.get(index, ()) if name != op.function)
+        return [name for name in names if not (self._code.has_function(name) or self._code.has_function(self._portable[name]))]
 
     def _former_names(self, op: Operation) -> list[str]:
         """Return the vanished functions that a call's function may be. It is none that it has existed beside."""
@@ -168,38 +234,45 @@ class Calls:
         return [op.function, *(former if is_moved else ())]
 
     def _first_equal(self, op: Operation, functions: list[str], state: str) -> str:
-        found = (self._find("call", op.name, function, digest, state) for function in functions for digest in op.args.split(" "))
-        firsts = (next((key for key in keys if _shares_digest(op, self._records[key])), "") for keys in found)
-        return min(filter(None, firsts), key=self._numbers.__getitem__, default="")
+        """Return the first equal call that the caller's branch has recorded, or else that any branch may take."""
+        calls = [(op.name, function, digest) for function in functions for digest in op.args.split(" ")]
+        for label in (op.branch.label, ANY):
+            found = (self._find("branch", label, *call, state) for call in calls)
+            firsts = (next((key for key in keys if _shares_digest(op, self._records[key])), "") for keys in found)
+            if key := min(filter(None, firsts), key=self._numbers.__getitem__, default=""):
+                return key
+        return ""
 
     def _equal(self, op: Operation, functions: list[str]) -> list[str]:
         """Return the free records of some functions with a call's short name and arguments."""
-        found = {key for name in functions for digest in op.args.split(" ") for key in self._find("call", op.name, name, digest)}
+        found: set[str] = set()
+        for call in ((op.name, name, digest) for name in functions for digest in op.args.split(" ")):
+            found.update(self._find("call", *call))  # among very many records, this may miss the likeliest ones
+            found.update(self._find("state", *call, op.origin.state), self._find("branch", op.branch.label, *call))
         if equal := [key for key in found if _shares_digest(op, self._records[key])]:
             return sorted(equal, key=self._numbers.__getitem__)
         others = itertools.islice((key for name in functions for key in self._find("name", op.name, name)), MAX_MATCHED)
         return [key for key in others if op.has_args_of(self._records[key])]
 
-    def doubt(self, op: Operation, anchor: str, program: Program | None) -> Doubt | None:
-        """Return the records that a new call may replace, if there are any. Without ``program``, assume the worst."""
+    def doubt(self, op: Operation, anchor: str) -> Doubt | None:
+        """Return the records that a new call may replace, if there are any."""
         if not (op.function and self._indexes):
             return None
 
-        def is_queued() -> bool:  # a queued task may still reach the record
-            return bool(program and not op.once and program.has_queued_tasks)
-
         def may_replace(key: str) -> bool:
             record = self._records[key]
-            if key not in self._binding or (key in self._dormant and not set(record["handles"]).issubset(op.handles)):
+            have_keys = op.has_key and "call" not in record and not op.once  # no deploy has renamed a key of unchanged code
+            if key not in self._binding or (have_keys and self._awaits_its_branch(op, key)):
                 return False
-            return not ("side" in record and self._has_same_code(key) and (op.blocks or is_queued()))
+            return key not in self._dormant or set(record["handles"]).issubset(op.handles)
 
         if not op.has_key:
             functions = [op.function, *self._former_names(op)]
             if keys := [*filter(may_replace, self._equal(op, functions))]:
-                return Doubt(keys[:1], "another object or module")
+                is_twin = _identity_of(self._records[keys[0]]) == (op.function, op.args.partition(" ")[0], op.origin.state)
+                return Doubt(keys[:1], "another branch" if is_twin else "another object or module")
             key = next(filter(may_replace, (key for name in functions for key in self._find("name", op.name, name))), "")
-            if key and not ("side" in self._records[key] and is_queued()):
+            if key:
                 return Doubt([key], "other arguments")
         indexes: list[Index] = [("args", op.function, digest) for digest in op.args.split(" ")]
         indexes += [("anchor", anchor, name) for name in self._vanished(op, "anchor", anchor) if name]
@@ -211,6 +284,14 @@ class Calls:
 def _state_of(record: Record) -> tuple[str, str]:
     owner, state = record.get("state", ("", ""))
     return owner, state
+
+
+def _identity_of(record: Record) -> Index:
+    return record["fn"], record["args"].partition(" ")[0], _state_of(record)[1]
+
+
+def _spelling_of(record: Record) -> Spelling:
+    return Spelling(record["fn"], *_state_of(record))
 
 
 def _shares_digest(op: Operation, record: Record) -> bool:

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from .commands import Command
 from .journal import Record
+from .labels import Branch
 from .operation import Program
 
 T = TypeVar("T")
@@ -43,6 +44,7 @@ class Asked(Event):
     previous: str = ""
     is_handler: bool = False
     is_side: bool = False
+    branch: Branch = Branch()  # noqa: RUF009  # immutable
 
 
 # Events of a step.

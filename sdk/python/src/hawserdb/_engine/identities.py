@@ -29,6 +29,7 @@ class Identities:
         self.calls = Calls(scope, {key: record for key, record in records.items() if "fn" in record}, dormant)
         self._waits = Waits(scope, {key: record for key, record in records.items() if "wait" in record}, dormant)
         self.branches = Branches(scope, records, self.calls, self._waits)
+        self._replaceable: dict[Step, list[str]] = {}  # the records that each wait without one may replace
         self._borrowers: dict[Identity, list[Step]] = {}  # by the identity of the borrowed record
 
     def identify(self, step: Step) -> bool:
@@ -43,6 +44,11 @@ class Identities:
             key = self._waits.own(op, identity_of(step.base)) or self._reclaim(step)
         else:
             key = self.calls.own(op, step.base.get("anchor", ""))
+        if self._last and (op.kind is Kind.SLEEP or "wait" in step.base) and not self._journal.step(key):
+            point = self.branches.point(op.previous)
+            anchors = self.branches.nearby(point.anchor, None, includes_free=True)
+            if keys := self._waits.replaceable(op, anchors, point.place):
+                self._replaceable[step] = keys
         if not key and self._last and self.similar(step, None):
             return False
         self.bind(step, key)
@@ -50,12 +56,14 @@ class Identities:
 
     def _describe(self, step: Step) -> None:
         op, base = step.op, step.base
-        base |= self.branches.locate(op.previous, is_side=op.is_side, is_wait=op.is_wait)
+        base |= self.branches.locate(op.previous, op.branch, is_side=op.is_side, is_wait=op.is_wait)
         if not op.is_wait:
-            base["fn"] = op.function
-            self.calls.called.add(op.function)
+            portable = op.portable or op.spelling
+            self.calls.adopt_spelling(op, portable)
+            base |= {"fn": op.function} | ({"portable": list(portable)} if portable != op.spelling else {})
+        self.calls.note_reached(op)
         if not op.has_key:
-            base |= {"wait": field_of(op)} if op.is_wait else {"call": True}
+            base |= {"wait": field_of(op), "line": op.line} if op.is_wait else {"call": True}
         if op.once:
             base["once"] = True
         if len(op.origin.namesakes) > 1:
@@ -112,6 +120,27 @@ class Identities:
         else:
             self._journal.put(key, without(record, "after", "timers") | ({"shared": True} if has_message(record) else {}))
         return key
+
+    def replaced_by(self, step: Step) -> list[str]:
+        """Return the free records that a new wait may replace."""
+        return [key for key in self._replaceable.get(step, ()) if self._waits.is_binding(key)]
+
+    def excuse(self, key: str) -> None:
+        """Record that a person allows new operations to replace a record. It stays for the operation that it belongs to."""
+        self.calls.excuse(key)
+        self._waits.excuse(key)
+        add_fields(self._journal, key, optional=True)
+
+    def move_wait(self, key: str, step: Step) -> Flow[None]:
+        """Make a free record the record of a new wait, because a person has decided that they are the same."""
+        record = self._journal.step(key) or {}
+        self._waits.take(key)
+        self._journal.put(key, only(record, "args", "lead", "in") | {"result": None, "optional": True})
+        self._journal.put(step.key, record)
+        step.base |= only(record, "place", "since")
+        if "wait" in step.base and not has_message(record):
+            yield from self._change_deadline(step)
+        self._journal.put(step.key, without(step.record, *LOCATION, "line", "side", "branch", "timers") | step.base)
 
     def adjust(self, step: Step) -> Flow[None]:
         """Make the record of a wait fit the wait that has taken it."""

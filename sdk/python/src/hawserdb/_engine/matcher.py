@@ -14,6 +14,7 @@ from .journal import (
     Record,
     Records,
     add_fields,
+    drop_fields,
     has_outcome,
     in_doubt,
     is_answered,
@@ -23,8 +24,10 @@ from .journal import (
     recorded_with,
     without,
 )
+from .labels import UNNUMBERED, Branch
 from .operation import Program
 from .order import Order
+from .questions import Repeats
 from .scope import Scope, Shared, Step
 
 
@@ -42,6 +45,7 @@ class Matcher(Scope):
         self._program: Program | None = None  # of the last Idle event
         self._lends_at_once = False  # the grace period for similar records is over
         self._given_up: set[str] = set()  # operations named in "after" that the program has not reached
+        self._repeats: dict[str, Repeats] = {}  # by the text of a question
         # Held steps:
         self._unmatched: dict[Step, None] = {}  # they may take a similar record
         self._new: dict[Step, None] = {}  # they have no outcome, and wait for the recorded ones
@@ -55,11 +59,18 @@ class Matcher(Scope):
         if not step.op.is_side:
             self._main = step
 
+    def number_question(self, text: str, branch: Branch) -> str:
+        if text not in self._repeats:
+            self._repeats[text] = Repeats(self.journal, text, self.outer)
+        return self._repeats[text].next_text(branch)
+
     def on_question(self, asked: Asked) -> None:
         name, branches = name_of_question(asked.question), self._identities.branches
-        fields = branches.locate(asked.previous, is_side=asked.is_side)
+        fields = branches.locate(asked.previous, asked.branch, is_side=asked.is_side)
         if name not in self.journal.about.get("asked", ()):
             self.journal.note_asked(name, without(fields, "lead") | ({"step": self.outer} if self.outer else {}))
+        elif claim := asked.branch.claim(self.journal.about["asked"][name]):
+            self.journal.note_asked(name, claim)
         self.reach(name, fields["lead"], is_handler=asked.is_handler)
         branches.advance(asked.previous, name, self.journal.about["asked"][name], is_anchor=True)
         self._advance(None)
@@ -191,33 +202,82 @@ class Matcher(Scope):
         elif self.records and not step.op.is_wait and (not step.record or "bypassed" in step.record):
             yield from self._clear(step)
             self._bypass_unfinished(step)
-        elif "call" in step.record and step.record["fn"] != step.op.function:  # the function has moved
-            add_fields(self.journal, step.key, fn=step.op.function)
+        elif step.op.is_wait and not step.record:
+            yield from self._clear_wait(step)
+        elif "call" in step.record:
+            yield from self._allow_exchange(step)
+            if step.record["fn"] != step.op.function:  # the function has moved
+                self.journal.put(step.key, without(step.record, "portable") | only(step.base, "fn", "portable"))
+        if step.record and not step.op.has_key and (fields := step.op.branch.claim(step.record)):
+            add_fields(self.journal, step.key, **fields)  # the later records of the branch must not overtake this one
 
     def _clear(self, step: Step) -> Flow[None]:
         """Return when a new call may run, or has taken a record by a person's decision."""
-        calls, program = self._identities.calls, step.op.blocks
-        while doubt := calls.doubt(step.op, step.base.get("anchor", ""), program):
+        has_waited = False
+        while doubt := self._identities.calls.doubt(step.op, step.base.get("anchor", "")):
             key, record = doubt.keys[0], self.records[doubt.keys[0]]
             if doubt.difference:
                 ask = Ask(kinds.MISMATCH, recorded_with(key, doubt.difference), KEEP_OR_AGAIN)
             else:
                 ask = self.replacement_question(step, doubt.keys)
-            if not (step.op.blocks or (program and (self._is_overdue(record) or is_answered(self.journal, ask.question)))):
-                self._doubtful[step] = None
-                yield from self.hold(step)
-                program = self._program
+            if not self._is_time_to_ask(step, ask, record, has_waited=has_waited):
+                yield from self._hold_in_doubt(step)
+                has_waited = True
                 continue
             is_in_doubt = "once" in record and not has_outcome(record)  # its own question follows
             if (doubt.difference and is_in_doubt) or (yield ask).word == "keep":
                 self._identities.bind(step, key)
-                self.journal.put(key, without(step.record, "state") | step.base)
-                return
-            for key in doubt.keys:  # the call may have been inserted, so the records stay for later calls
-                calls.excuse(key)
-                add_fields(self.journal, key, optional=True)
-                self._unexpected.add(key)
+                self.journal.put(key, without(step.record, "state", "portable") | step.base)
+            else:
+                self._excuse(doubt.keys)
             return
+
+    def _clear_wait(self, step: Step) -> Flow[None]:
+        """Return when a new wait may begin, or has taken a record by a person's decision."""
+        has_waited = False
+        while keys := self._identities.replaced_by(step):
+            question = f"Wait {keys[0]!r} was recorded at another place, or with another duration. Keep its end, or wait again?"
+            ask = Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)
+            if not self._is_time_to_ask(step, ask, self.records[keys[0]], has_waited=has_waited):
+                yield from self._hold_in_doubt(step)
+                has_waited = True
+                continue
+            if (yield ask).word == "keep":
+                self._order.remove(keys[0])
+                yield from self._identities.move_wait(keys[0], step)
+            else:
+                self._excuse(keys)
+            return
+
+    def _is_time_to_ask(self, step: Step, ask: Ask, record: Record, *, has_waited: bool) -> bool:
+        """Report whether the other branches have had their time to reach a record that a new operation may replace."""
+        if step.op.blocks or (has_waited and is_answered(self.journal, ask.question)):
+            return True
+        if not (has_waited and self._is_overdue(record)):
+            return False
+        return not ("side" in record and self.attempting and self._program and self._program.has_queued_tasks)
+
+    def _hold_in_doubt(self, step: Step) -> Flow[None]:
+        self._doubtful[step] = None
+        yield from self.hold(step)
+
+    def _excuse(self, keys: list[str]) -> None:
+        for key in keys:
+            self._identities.excuse(key)
+            self._unexpected.add(key)
+
+    def _allow_exchange(self, step: Step) -> Flow[None]:
+        """Ask a person before unnumbered branches get the outcomes of equal calls in the order of their arrival."""
+        if step.op.branch.label != UNNUMBERED or step.key not in self.records:
+            return
+        question = (
+            f"Branches that a replay cannot tell apart have made equal calls of {self.prefix + step.op.name!r}, "
+            "and may get each other's results. Continue?"
+        )
+        if keys := self._identities.calls.pop_ambiguous(step.key, is_settled=is_answered(self.journal, question)):
+            yield Ask(kinds.CHANGED, question, ["continue"])
+            for key in keys:
+                drop_fields(self.journal, key, "branch")
 
     def _bypass_unfinished(self, step: Step) -> None:
         """Mark the unfinished steps that a new call may have replaced. They count as new if the program returns to them."""

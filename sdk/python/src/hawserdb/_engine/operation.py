@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from .journal import Record
+from .labels import Branch
 
 
 class Kind(enum.Enum):
@@ -42,6 +43,14 @@ class Origin(NamedTuple):
     namesakes: Collection[str] = ()  # the full names of all decorated functions with this name
 
 
+class Spelling(NamedTuple):
+    """The parts of a call's identity that may contain the name of a lambda. The last two are those of an Origin."""
+
+    function: str
+    owner: str = ""
+    state: str = ""
+
+
 @dataclass(slots=True)
 class Operation:
     """A step, a child or a wait."""
@@ -53,15 +62,17 @@ class Operation:
     had_args: Callable[[str], bool]  # reports whether the arguments had a digest before their classes gained fields
     function: str = ""  # the full name
     origin: Origin = Origin()  # noqa: RUF009  # immutable
+    portable: Spelling | None = None  # the spelling that is the same in all releases of Python; by default the fields above
     once: bool = False
     is_timed: bool = False
     deadline: Deadline | None = None
     default: Record | None = None  # the outcome of a receive after its deadline
     child: str = ""  # the id of a child that an earlier operation has started
-    line: str = ""  # a digest of the source line of a sleep, for format 3
+    line: str = ""  # a digest of the source line of a wait without a key
     previous: str = ""  # the key of the last operation or question in the caller's branch
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling
     is_side: bool = False  # the caller is not the scope's own task or thread
+    branch: Branch = Branch()  # noqa: RUF009  # immutable
     is_async: bool = False  # asyncio can cancel the caller
     blocks: Program | None = None  # set if the caller blocks the other tasks of the program, and so cannot wait for them
     caller: Any = None  # for the driver
@@ -70,6 +81,11 @@ class Operation:
         """Report whether a record has the arguments of this operation."""
         recorded = record["args"].split(" ")
         return self.args.partition(" ")[0] in recorded or self.had_args(recorded[0])
+
+    @property
+    def spelling(self) -> Spelling:
+        """The identity of a call as this release of Python spells it."""
+        return Spelling(self.function, self.origin.owner, self.origin.state)
 
     @property
     def is_wait(self) -> bool:
@@ -94,7 +110,7 @@ class Code(NamedTuple):
 
     digest: str  # of the workflow's file
     has_function: Callable[[str], bool]  # by its full name
-    has_line: Callable[[str], bool]  # by its digest, in the file of the current caller; for format 3
+    has_line: Callable[[str], bool]  # by its digest, in the file of the current caller
 
 
 class Settings(NamedTuple):

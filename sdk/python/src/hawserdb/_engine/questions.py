@@ -1,12 +1,45 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps the questions of different steps apart, and withdraws those that the program no longer asks."""
+"""Keeps the questions of different steps and branches apart, and withdraws those that the program no longer asks."""
 
 from __future__ import annotations
 
+import collections
+import itertools
+
 from .journal import Journal, is_answered, name_of_question, only
+from .labels import ANY, Branch, Owners, label_of
 from .scope import Shared
+
+
+class Repeats:
+    """Numbers the questions of one scope that have one text. A branch gets the numbers that it has had before."""
+
+    def __init__(self, journal: Journal, text: str, outer: str) -> None:
+        self._text, self._owners = text, Owners()
+        self._free: dict[int, str] = {}  # the label of each recorded number that this replay has not used
+        self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(collections.deque)
+        asked, number = journal.about.get("asked", {}), 1
+        while (entry := asked.get(name_of_question(self._numbered(number)))) is not None:
+            self._free[number] = label = label_of(entry) if entry.get("step", "") == outer else ANY
+            self._by_label[label].append(number)
+            self._owners.add(text, label)
+            number += 1
+        self._new_numbers = itertools.count(number)
+
+    def next_text(self, branch: Branch) -> str:
+        """Return the text of the next such question in a branch."""
+        own = self._by_label[branch.label]
+        while own and own[0] not in self._free:
+            own.popleft()
+        others = (number for number, label in self._free.items() if not self._owners.is_reserved(self._text, label, branch))
+        number = own[0] if own else next(others, 0) or next(self._new_numbers)
+        self._free.pop(number, None)
+        return self._numbered(number)
+
+    def _numbered(self, number: int) -> str:
+        return f"{self._text} #{number}" if number > 1 else self._text
 
 
 def text_in_step(journal: Journal, text: str, outer: str) -> str:

@@ -8,7 +8,8 @@ from __future__ import annotations
 from . import kinds
 from .journal import STREAMED, Journal, drop_fields, is_answered, name_of_question, only
 
-IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "others", "code", "anchor", "place", "side", "wait")
+IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "portable", "others", "code")
+LOCATION = ("anchor", "place", "side", "branch", "wait", "line")
 
 
 def reopen(journal: Journal, *, retry: bool) -> None:
@@ -22,7 +23,9 @@ def reopen(journal: Journal, *, retry: bool) -> None:
         drop_fields(journal, key := keys.pop(), "cancelled")
         record = journal.step(key) or {}
         if "error" in record and (is_allowed or "once" not in record):
-            journal.put(key, only(record, *IDENTITY, "child", "started") | ({"again": True} if "child" in record else {}))
+            journal.put(
+                key, only(record, *IDENTITY, *LOCATION, "child", "started") | ({"again": True} if "child" in record else {})
+            )
             keys += record.get("inner", ())
             if STREAMED in journal.about:  # the workflow may stream other values after the step than it did after the error
                 journal.about[STREAMED] = min(journal.about[STREAMED], record.get(STREAMED, 0))

@@ -17,6 +17,7 @@ from .agenda import Agenda
 from .commands import Ask, Command
 from .events import Asked, Flow
 from .journal import MAX_SHOWN, Journal, Record, Records, name_of_question
+from .labels import Branch
 from .operation import Code, Operation, Program, Settings
 
 MAX_GAP = 0.5  # seconds between two events that count as waiting; a longer gap means that the process was suspended
@@ -205,7 +206,7 @@ class Scope(abc.ABC):
         family, mark, number = name.rpartition(" #")
         return (int(number), family) if mark and number.isascii() and number.isdigit() and len(number) < 10 else (1, name)
 
-    def number_question(self, text: str) -> str:
+    def number_question(self, text: str, branch: Branch) -> str:
         """Return the text of a question that the program has reached, with its number if it is a repeat."""
         if not (self._questions[text] and self.is_in_old_part()):
             self._questions[text] += 1

@@ -8,6 +8,7 @@ These fields of format 4 identify a wait:
     wait    its kind, and its duration or its end; null for a receive without a timeout
     since   the cluster's time at which it began
     lent    another wait has borrowed the record while it was in progress
+    line    a digest of its source line; 0.4.0 did not record that
 """
 
 from __future__ import annotations
@@ -15,9 +16,10 @@ from __future__ import annotations
 import collections
 import itertools
 import math
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Iterator
 
 from .journal import Record, Records
+from .labels import ANY, UNNUMBERED, Owners, label_of
 from .operation import Deadline, Operation
 from .scope import Scope
 
@@ -42,6 +44,12 @@ def deadline_of(record: Record) -> Deadline:
     return Deadline(math.inf if seconds is None else seconds, is_time)
 
 
+def _indexes_of(record: Record) -> list[Identity]:
+    """Return the identity of a wait, and only its anchor and its kind; each also with the label of its branch."""
+    identity, label = identity_of(record), label_of(record)
+    return [identity, identity[:2], (label, identity), (label, identity[:2])]
+
+
 def has_message(record: Record) -> bool:
     """Report whether a receive has ended with a message."""
     return "receives" in record and "result" in record and "timed_out" not in record
@@ -51,17 +59,28 @@ class Waits:
     """Indexes the records of waits without a key that this replay has not taken."""
 
     def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
-        self._records, self._dormant, self._code = dict(records), dormant, scope.shared.code.digest
-        self._free: dict[Identity, dict[str, None]] = collections.defaultdict(dict)  # also by only the anchor and the kind
+        self._records, self._dormant, self._code = dict(records), dormant, scope.shared.code
+        self._owners, self._excused = Owners(), {key for key, record in records.items() if "optional" in record}
+        self._free: dict[Identity, dict[str, None]] = collections.defaultdict(dict)
         self._by_place = sorted(records, key=lambda key: records[key]["place"])
         for key in sorted(records, key=lambda key: scope.parse_key(key, is_sleep=records[key]["wait"][0] == "sleep")):
-            identity = identity_of(records[key])
-            self._free[identity][key] = self._free[identity[:2]][key] = None
+            self._owners.add(identity_of(records[key]), label_of(records[key]))
+            for index in _indexes_of(records[key]):
+                self._free[index][key] = None
 
     def take(self, key: str) -> None:
         """Record that a record is no longer free."""
         if record := self._records.pop(key, None):
-            del self._free[identity_of(record)][key], self._free[identity_of(record)[:2]][key]
+            for index in _indexes_of(record):
+                del self._free[index][key]
+
+    def excuse(self, key: str) -> None:
+        """Record that a person allows new waits to replace a record."""
+        self._excused.add(key)
+
+    def is_binding(self, key: str) -> bool:
+        """Report whether a record is free, and no person has allowed new waits to replace it."""
+        return key in self._records and key not in self._excused
 
     def any_after(self, place: int) -> bool:
         """Report whether a free wait comes after a place."""
@@ -75,10 +94,14 @@ class Waits:
         While the workflow's file is unchanged, a receive passes no recorded message with its anchor, because a computed
         timeout may equal that of a later receive.
         """
-        first = self._records.get(key := self._first(op, identity[:2]), {})
-        if has_message(first) and first.get("code") == self._code:
-            return key
-        return next(iter(self._free.get(identity, ())), "")
+        for label in (op.branch.label, ANY):
+            first = self._records.get(key := self._first(op, (label, identity[:2])), {})
+            if has_message(first) and first.get("code") == self._code.digest:
+                return key
+            if keys := self._free.get((label, identity)):
+                return next(iter(keys))
+        others = itertools.islice(self._free.get(identity, ()), MAX_COMPARED)
+        return next((key for key in others if not self._owners.is_reserved(identity, label_of(self._records[key]), op.branch)), "")
 
     def lender(self, op: Operation, identity: Identity, anchors: Iterable[str], place: int) -> str:
         """Return the first free wait after a place with the same duration and one of some anchors, or with the same anchor."""
@@ -86,9 +109,30 @@ class Waits:
         found = filter(None, [self._first(op, identity[:2]), *keys])
         return min(found, key=lambda key: self._records[key]["place"], default="")
 
+    def replaceable(self, op: Operation, anchors: Iterable[str], place: int) -> list[str]:
+        """Return the free waits after a place that a new wait may be, with another anchor and another duration, or with a key.
+
+        The engine must be applying the event Reached, because only then does the driver know the caller's source file.
+        """
+        if not self.any_after(place):
+            return []
+        keys = {key for anchor in anchors for key in self._find(op, (anchor, op.kind.value), place)}
+        found = [key for key in keys if self.is_binding(key) and not self._is_another_wait(op, self._records[key])]
+        return sorted(found, key=lambda key: (self._records[key]["place"], key))
+
+    def _is_another_wait(self, op: Operation, record: Record) -> bool:
+        """Report whether a record belongs to another branch, or to another source line that the program still has."""
+        label = label_of(record)
+        is_foreign = "side" in record and (label != op.branch.label or label == UNNUMBERED)
+        if is_foreign and (label in op.branch.started or record.get("code") == self._code.digest):
+            return True
+        return record.get("line", op.line) != op.line and self._code.has_line(record["line"])
+
     def _first(self, op: Operation, index: Identity, place: int = 0) -> str:
+        return next(self._find(op, index, place), "")
+
+    def _find(self, op: Operation, index: Identity, place: int) -> Iterator[str]:
         for key in itertools.islice(self._free.get(index, ()), MAX_COMPARED):
             record = self._records[key]
             if record["place"] > place and (key not in self._dormant or set(record["handles"]).issubset(op.handles)):
-                return key
-        return ""
+                yield key

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import collections
-import concurrent.futures
 import contextlib
 import contextvars
 import dataclasses
@@ -19,8 +18,9 @@ from typing import Any, ParamSpec, TypeVar, cast, overload
 from .._base.names import program_of
 from .._base.signatures import signature_of
 from .._engine.journal import short_digest
-from .._engine.operation import Origin
-from . import functions
+from .._engine.operation import Origin, Spelling
+from . import branching, functions
+from .branching import active_run
 from .claim import log
 from .execution import inside, setting
 from .policy import PAUSE, Policy
@@ -31,13 +31,10 @@ from .traits import SIMPLE, closure_of, digests_of, items_of
 P = ParamSpec("P")
 T = TypeVar("T")
 
-active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
-"""The run that the caller belongs to."""
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
 _modules: dict[str, dict[str, str]] = collections.defaultdict(dict)  # by the short name and the full name of each step
-_submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
 
 
 @overload
@@ -111,12 +108,13 @@ def _wrap(
     module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
     full_name = f":{given_name}" if given_name else functions.name_of(function)
     _modules[name][full_name] = module
-    functions.declared.add(full_name)
+    portable_name = full_name if given_name else functions.name_of(function, is_portable=True)
+    functions.declared.update((full_name, portable_name))
     is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[2] and not inspect.ismethod(function)
     signature = functools.cache(lambda: signature_of(function))
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
-    _patch_thread_pools()
+    branching.install(function)
 
     def call_of(run: Run, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
@@ -124,15 +122,27 @@ def _wrap(
             bound = signature().bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
         namesakes, state, owner = _modules[name].copy(), "", ""
+        portable = Spelling(portable_name)
         if key:
             compared = [*(flatten(args, kwargs) if compared is None else compared), key(*args, **kwargs)]
         elif run._execution.journal.format >= 4:
-            state, owner = digests_of(function, [*args, *kwargs.values()], is_method=is_method)
+            digests, portable_digests = digests_of(function, [*args, *kwargs.values()], is_method=is_method)
+            owner, state = digests
+            portable = Spelling(portable_name, *portable_digests)
         elif state := _state_of(function, [*args, *kwargs.values()]):
             owner = _state_of(function, [*args[:is_method]])
         origin = Origin(short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes)
         return StepCall(
-            name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin, full_name=full_name
+            name,
+            function,
+            args,
+            policy,
+            kwargs,
+            is_keyless=True,
+            compared=compared,
+            origin=origin,
+            full_name=full_name,
+            portable=portable,
         )
 
     @functools.wraps(function)
@@ -170,7 +180,7 @@ def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
 
 def _context_of_run(name: str) -> contextvars.Context | None:
     """Return a context that has the caller's run, or None outside a run."""
-    context = contextvars.copy_context() if active_run.get() else _submitted_by.get()
+    context = branching.context_of_run()
     if context and cast("Run", context[active_run])._is_in_fork():
         if not context.get(inside):
             _warn_of_fork(name)
@@ -196,24 +206,3 @@ def _warn_of_thread(name: str) -> None:
 @functools.cache
 def _warn_of_fork(name: str) -> None:
     log.warning("step %r was called in a forked process, and is not recorded; use the process pool inside of a step", name)
-
-
-@functools.cache
-def _patch_thread_pools() -> None:
-    """Make ``ThreadPoolExecutor.submit`` pass on the caller's run.
-
-    Threads inherit no context, so a step in ``pool.map`` would be an ordinary call, and each replay would repeat it.
-    """
-    submit: Callable[..., Any] = concurrent.futures.ThreadPoolExecutor.submit
-
-    def run_for(context: contextvars.Context, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
-        with setting(_submitted_by, context):
-            return function(*args, **kwargs)
-
-    @functools.wraps(submit)
-    def submit_in_run(pool: Any, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
-        if context := contextvars.copy_context() if active_run.get() else _submitted_by.get():
-            return submit(pool, run_for, context, function, *args, **kwargs)
-        return submit(pool, function, *args, **kwargs)
-
-    concurrent.futures.ThreadPoolExecutor.submit = submit_in_run  # type: ignore[method-assign]

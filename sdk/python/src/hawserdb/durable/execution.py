@@ -9,6 +9,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
+import functools
 import math
 import os
 import sys
@@ -23,10 +24,12 @@ from .._base.monotonic import now
 from .._codec.values import printable
 from .._engine import kinds
 from .._engine.journal import drop_fields, name_of_question
+from .._engine.labels import MAIN, Branch
 from .._engine.operation import Deadline
 from .._engine.scope import Scope
 from .._store.stream_writer import Halves, Output, encode_chunk
 from .._transport.clock import ClusterClock
+from .branch_labels import BranchLabels
 from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire
@@ -85,6 +88,11 @@ class Attempt:
     output: Output | None = None  # the chunks that the attempt has streamed
     halves: Halves = field(default_factory=Halves)
 
+    @functools.cached_property
+    def labels(self) -> BranchLabels:
+        """The labels of the tasks and threads that the function has started."""
+        return BranchLabels()
+
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
 previous: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb previous", default=None)
@@ -138,6 +146,7 @@ class Execution:
         self.tasks = Tasks()
         self.loop: asyncio.AbstractEventLoop | None = None  # the loop of these tasks, unless it is an application's
         self.branch: object = None  # the task or thread that executes the workflow's function
+        self.labels = BranchLabels()  # of the other tasks and threads outside of steps
         self.replay = Replay(journal, self.now)
         self.running, self.cancelled = self.replay.shared.running, self.replay.shared.cancelled
         # by id: each error, and the steps that raised it with the number of steps that had been reached
@@ -167,6 +176,16 @@ class Execution:
         """Report whether the caller's task or thread differs from that of the function around it."""
         attempt = inside.get()
         return branch != (attempt.branch if attempt and attempt.execution is self else self.branch)
+
+    def labels_of_caller(self) -> BranchLabels:
+        """Return the labels of the branches in the caller's scope."""
+        attempt = inside.get()
+        return attempt.labels if attempt and attempt.execution is self else self.labels
+
+    def branch_of(self, *, is_side: bool) -> Branch:
+        """Return the caller's branch."""
+        labels = self.labels_of_caller()
+        return Branch(labels.of_caller() if is_side else MAIN, labels)
 
     def may_be_shutdown(self, error: BaseException) -> bool:
         """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""

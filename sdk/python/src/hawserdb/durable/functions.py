@@ -9,6 +9,7 @@ import contextlib
 import functools
 import inspect
 import linecache
+import re
 import sys
 import types
 from collections.abc import Iterator
@@ -18,6 +19,11 @@ from .._base.names import defines, exported, module_of
 from .._engine.journal import short_digest
 
 FULL_NAME = "_hawser_step_name"  # the attribute of a decorated step with its full name
+LAMBDA = "<lambda "  # precedes the digest in the name of a lambda
+
+_COMPREHENSION = re.compile(r"<(list|set|dict)comp>\.")  # in qualified names before Python 3.12
+_NESTED_NAME = re.compile(r"<(lambda|genexpr|listcomp|setcomp|dictcomp)>$")  # a constant before Python 3.11
+_PLACEHOLDER = re.compile(r"%[sra]?")  # from Python 3.11 on, the compiler splits format strings there
 
 declared: set[str] = set()
 """The full names of the decorated steps and the workflows of this process."""
@@ -25,17 +31,22 @@ declared: set[str] = set()
 _module_of = functools.lru_cache(maxsize=1000)(module_of)
 
 
-def name_of(function: Any) -> str:
-    """Return ``module:qualified name``. The name of a lambda ends with a digest of the names and constants in its code."""
+def name_of(function: Any, *, is_portable: bool = False) -> str:
+    """Return ``module:qualified name``. The name of a lambda ends with a digest of the names and strings in its code.
+
+    That digest may differ between releases of Python, unless it ``is_portable``. Workers of 0.4.0 know only the other one.
+    """
     while isinstance(function, functools.partial):
         function = function.func
     if not (isinstance(function, (types.FunctionType, type)) or inspect.isroutine(function)):
         function = type(function)
-    if name := getattr(function, FULL_NAME, ""):
-        return str(name)
+    name = str(getattr(function, FULL_NAME, ""))
+    if name and not (is_portable and LAMBDA in name):
+        return name
     name = getattr(function, "__qualname__", type(function).__name__)
     if name.endswith("<lambda>") and (code := getattr(inspect.unwrap(function), "__code__", None)):
-        name = name.removesuffix("<lambda>") + _name_of_code(code)
+        outer = name.removesuffix("<lambda>")
+        name = _COMPREHENSION.sub("", outer) + _portable_name_of_code(code) if is_portable else outer + _name_of_code(code)
     return f"{_module_of(str(getattr(function, '__module__', None) or 'builtins'))}:{name}"
 
 
@@ -45,6 +56,26 @@ def _name_of_code(code: types.CodeType) -> str:
         return code.co_name
     constants = [value for value in code.co_consts if isinstance(value, str)]
     return f"<lambda {short_digest(ascii([sorted(code.co_names + code.co_freevars), constants]))}>"
+
+
+@functools.lru_cache(maxsize=1000)
+def _portable_name_of_code(code: types.CodeType) -> str:
+    """Return a name that does not depend on how the compiler orders, groups and nests names and strings."""
+    if code.co_name != "<lambda>":
+        return code.co_name
+    codes = [code, *_nested(code)]
+    names = {*code.co_freevars, *(name for each in codes for name in each.co_names)}
+    texts = [text for each in codes for text in _strings_in(each.co_consts) if not _NESTED_NAME.search(text)]
+    parts = {part for text in texts for part in _PLACEHOLDER.split(text) if part}
+    return f"<lambda {short_digest(ascii([sorted(names), sorted(parts)]))}>"
+
+
+def _strings_in(constant: object) -> Iterator[str]:
+    if isinstance(constant, str):
+        yield constant
+    elif isinstance(constant, tuple | frozenset):
+        for item in constant:
+            yield from _strings_in(item)
 
 
 class Finder:
@@ -69,9 +100,15 @@ def _exists(name: str) -> bool:
         return module == "builtins" or defines(module, qualified.partition(".")[0])
     found = getattr(found, "__func__", found)  # a class method or a static method
     if not is_local:
-        return not inspect.isroutine(found) or name_of(found) == name  # otherwise the module only imports a moved function
+        return not inspect.isroutine(found) or name in _names_of(found)  # otherwise the module only imports a moved function
     function = inspect.unwrap(getattr(found, "_function", found))  # type: ignore[arg-type]  # a workflow has that attribute
-    return inner.rpartition(".")[2] in map(_name_of_code, _nested(function.__code__))
+    return any(
+        inner.rpartition(".")[2] in (_name_of_code(code), _portable_name_of_code(code)) for code in _nested(function.__code__)
+    )
+
+
+def _names_of(function: Any) -> tuple[str, str]:
+    return name_of(function), name_of(function, is_portable=True)
 
 
 def _nested(code: types.CodeType) -> Iterator[types.CodeType]:
@@ -89,12 +126,23 @@ def _caller() -> types.FrameType:
     return frame
 
 
+def place_of_caller() -> str:
+    """Return the caller's file and line number."""
+    frame = _caller()
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+
+
 def line_of_caller() -> str:
-    """Return a digest of the caller's source line. Only format 3 identifies sleeps by it."""
+    """Return a digest of the caller's source line."""
     frame = _caller()
     return short_digest(linecache.getline(frame.f_code.co_filename, frame.f_lineno).strip())
 
 
 def caller_has_line(digest: str) -> bool:
     """Report whether the caller's source file contains a line."""
-    return any(short_digest(line.strip()) == digest for line in linecache.getlines(_caller().f_code.co_filename))
+    return digest in _digests_of(tuple(linecache.getlines(_caller().f_code.co_filename)))
+
+
+@functools.lru_cache(maxsize=16)
+def _digests_of(lines: tuple[str, ...]) -> frozenset[str]:
+    return frozenset(short_digest(line.strip()) for line in lines)

@@ -15,7 +15,8 @@ from typing import Any
 
 from .._engine import kinds
 from .._engine.journal import MAX_SHOWN, add_fields
-from .decorator import active_run, executing
+from .branching import active_run
+from .decorator import executing
 from .execution import CLEANUP, Attempt, Execution, inside, previous, setting
 from .futures import fire
 from .handle import run_client

@@ -16,13 +16,17 @@ from .._engine.journal import in_doubt
 from .claim import MAX_PAUSE, Claim, log
 from .journal import OPEN, Journal
 from .pages import steps_in
+from .stream import reset_step
 
 MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it has lost
 CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
 
 
-def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any]) -> None:
-    """Record the outcome of an attempt, unless the step has ended or was attempted again since."""
+def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any], *, is_cut_off: bool) -> None:
+    """Record the outcome of an attempt, unless the step has ended or was attempted again since.
+
+    If the attempt ``is_cut_off`` from the run's stream, readers must discard the chunks that it has streamed before.
+    """
 
     def is_open(state: Mapping[str, Any]) -> bool:
         steps = steps_in(state["steps"])
@@ -33,6 +37,8 @@ def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any]
     def change(journal: Journal) -> None:
         journal.put(key, record, last=True)
         journal.forget(in_doubt(key))
+        if is_cut_off and "cancelled" not in journal.about:  # the stream of a cancelled run has ended, with that reason
+            reset_step(journal, key)
 
     if _amend(lost.claim, is_open, change) is None:
         log.warning("run %r: the outcome of step %r could not be recorded", lost.id, key)

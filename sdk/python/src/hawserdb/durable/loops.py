@@ -22,6 +22,7 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from .blocks import BlockMonitor
+from .branching import wrap_create_task
 from .execution import Execution, setting
 from .shared_loop import BaseLoop, SharedLoop, Tenant, current_tenant
 
@@ -75,6 +76,8 @@ def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, 
 
 def runner_of(loop: asyncio.AbstractEventLoop) -> LoopRunner:
     """Return a runner for the loop of an application."""
+    if type(loop).create_task is not asyncio.BaseEventLoop.create_task:
+        wrap_create_task(type(loop))
     return lambda _, workflow: _submit(loop, workflow, Future()).result()
 
 

@@ -209,9 +209,10 @@ class Run:
 
     def _number(self, question: str) -> str:
         """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
-        scope = self._execution.scope()
-        with self._execution.journal.changing:
-            return printable(scope.number_question(str(question)))
+        execution = self._execution
+        scope, branch = execution.scope(), execution.branch_of(is_side=execution.is_side(branch_of_caller()))
+        with execution.journal.changing:
+            return printable(scope.number_question(str(question), branch))
 
     def _ask(
         self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None, data: Any = None
@@ -220,7 +221,8 @@ class Run:
         scope, is_side = execution.scope(), execution.is_side(branch_of_caller())
         with execution.journal.changing:
             question = text_in_step(execution.journal, question, scope.outer)
-            execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side))
+            branch = execution.branch_of(is_side=is_side)
+            execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side, branch))
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):

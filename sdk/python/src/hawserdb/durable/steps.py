@@ -26,7 +26,8 @@ from .._codec.values import printable
 from .._engine import commands, events, kinds
 from .._engine import scope as scopes
 from .._engine.journal import STREAMED, Record, in_doubt
-from .._engine.operation import Deadline, Kind, Operation, Origin
+from .._engine.labels import UNNUMBERED
+from .._engine.operation import Deadline, Kind, Operation, Origin, Spelling
 from .._engine.step import ended as record_of
 from .._tasks.calls import in_thread
 from . import functions, stream
@@ -64,6 +65,7 @@ class StepCall:
     compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
     origin: Origin = Origin()  # noqa: RUF009  # immutable
     full_name: str = ""  # by default that of the function
+    portable: Spelling | None = None  # likewise
     kind: Kind = Kind.STEP
     deadline: Deadline | None = None  # of a sleep or a receive
     default: Record | None = None  # the recorded form of a receive's result after its deadline
@@ -98,29 +100,38 @@ class Step:
         self._attempt: Attempt | None = None
         self._command: commands.Command | None = None
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
-        self._state = scopes.Step(self._scope, self._operation())
+        op = self._operation()
+        if op.branch.label == UNNUMBERED and not (op.has_key or op.is_wait):
+            execution.labels_of_caller().check_unnumbered_call(op.name, (op.function, op.args, op.origin.state), op.branch.name)
+        self._state = scopes.Step(self._scope, op)
         self._feed(events.Reached())
 
     def _operation(self) -> Operation:
         call, execution, run_format = self._call, self._execution, self._journal.format
         arguments, values = call.arguments(), execution.values
+        is_side, function, portable = execution.is_side(branch_of_caller()), call.full_name, call.portable
+        if not function and call.kind is Kind.STEP:
+            function = functions.name_of(call.function)
+            portable = Spelling(functions.name_of(call.function, is_portable=True)) if functions.LAMBDA in function else None
         return Operation(
             kind=call.kind,
             name=printable(str(call.key)),
             has_key=not call.is_keyless,
             args=values.fingerprint(arguments) if run_format >= 3 else values.digest(arguments),
             had_args=functools.partial(values.matches, arguments),
-            function=call.full_name or (functions.name_of(call.function) if call.kind is Kind.STEP else ""),
+            function=function,
+            portable=portable,
             origin=call.origin,
             once=self.policy.once,
             is_timed=bool(self.policy.timeout),
             deadline=call.deadline,
             default=call.default,
             child=call.child.source if call.child else "",
-            line=functions.line_of_caller() if call.kind is Kind.SLEEP and run_format == 3 else "",
+            line=functions.line_of_caller() if call.kind in (Kind.SLEEP, Kind.RECEIVE) and call.is_keyless else "",
             previous=previous.get() or "",
             handles=execution.handled(),
-            is_side=execution.is_side(branch_of_caller()),
+            is_side=is_side,
+            branch=execution.branch_of(is_side=is_side),
             is_async=self._is_async,
             blocks=ProgramView(execution, self._scope) if self._blocks_other_branches() else None,
             caller=self,
@@ -202,6 +213,8 @@ class Step:
                 refusal = Invalid(command.refusal) if command.refusal else None
                 fields = {"missing": command.missing} if command.missing else {}
                 answer = execution.decide(command.kind, command.question, command.choices, refusal, **fields)
+                if command.kind == kinds.UNKNOWN_OUTCOME and not (refusal or self._journal.is_copy):
+                    stream.reset_earlier_attempt(self._journal, self.key, self._state.record)  # its chunks may be incomplete
                 return events.Answer(answer if isinstance(answer, str) else "", self._outcome_of(answer, None))
             case commands.ReadClock():
                 return events.Time(await self._read_clock())
@@ -349,6 +362,8 @@ class Step:
             await self._block(stream.stream_of(self._journal).flush)
             if failure := stream.error_of(attempt):
                 return None, failure
+            if attempt.output.error:  # the step keeps its result, and readers must not take a part of its chunks for all
+                attempt.output.reset()
         return ended
 
     def _attachment(self) -> Record:
@@ -375,7 +390,9 @@ class Step:
             await self._block(functools.partial(self._commit, has_result="result" in command.record))
         except Stopped:
             if command.attempt:
-                await self._wait(in_thread(record_outcome, self._journal, self.key, command.attempt, command.record), None)
+                is_cut_off = bool(self._attempt and self._attempt.output and self._attempt.output.error)
+                late = functools.partial(record_outcome, is_cut_off=is_cut_off)
+                await self._wait(in_thread(late, self._journal, self.key, command.attempt, command.record), None)
             raise
 
     def _commit(self, *, has_result: bool) -> None:
@@ -398,7 +415,7 @@ class Step:
             return
         if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
             record = record_of(self._state, self._attachment() | self._outcome_of(value, error), began)
-            record_outcome(self._journal, self.key, began["began"], record)
+            record_outcome(self._journal, self.key, began["began"], record, is_cut_off=bool(self._attempt and self._attempt.output))
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""

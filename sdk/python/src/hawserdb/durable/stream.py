@@ -131,4 +131,9 @@ def reset_earlier_attempt(journal: Journal, key: str, record: dict[str, Any]) ->
     else:  # an attempt that began without a save leaves no record if its process dies
         may_have_chunks = journal.format >= 3 and journal.about.get("starts", 0) > 1
     if may_have_chunks:
-        Output(stream_of(journal).writer, key).reset()
+        reset_step(journal, key)
+
+
+def reset_step(journal: Journal, key: str) -> None:
+    """Make readers discard the chunks of a step. The next save of the journal waits for that."""
+    Output(stream_of(journal).writer, key).reset()

@@ -14,7 +14,7 @@ import inspect
 import itertools
 import uuid
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._engine.journal import short_digest
 from .functions import name_of
@@ -23,16 +23,36 @@ SIMPLE = (str, int, float, decimal.Decimal, uuid.UUID, enum.Enum)
 MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
 
 
-def digests_of(function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool) -> tuple[str, str]:
-    """Return the fields ``state`` and ``owner`` of an Origin. A function or a class among the arguments belongs to both."""
+class Digests(NamedTuple):
+    """The fields of an Origin with these names."""
+
+    owner: str
+    state: str
+
+
+class Trait(NamedTuple):
+    """The text of a value, and a text that is the same in all releases of Python. The two differ only for lambdas."""
+
+    text: str
+    portable: str
+
+
+def digests_of(function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool) -> tuple[Digests, Digests]:
+    """Return the digests of a call, and its portable digests. A function or a class among the arguments belongs to the owner."""
     own = _bound_to(function)
-    others: list[str] = []
+    others: list[Trait] = []
     for position, argument in enumerate(arguments):
         for item in items_of(argument):
             if not isinstance(item, SIMPLE):
                 own += _label(item)
                 (own if is_method and not position else others).extend(_attributes(item))
-    return short_digest(repr(own + others)) if own or others else "", short_digest(repr(own)) if own else ""
+    texts, portable = [trait.text for trait in own + others], [trait.portable for trait in own + others]
+    digests = _digests(texts, len(own))
+    return digests, digests if portable == texts else _digests(portable, len(own))
+
+
+def _digests(texts: list[str], owned: int) -> Digests:
+    return Digests(short_digest(repr(texts[:owned])) if owned else "", short_digest(repr(texts)) if texts else "")
 
 
 def items_of(argument: Any) -> Iterator[Any]:
@@ -50,7 +70,7 @@ def closure_of(function: Callable[..., Any]) -> list[Any]:
     return values
 
 
-def _bound_to(function: Callable[..., Any]) -> list[str]:
+def _bound_to(function: Callable[..., Any]) -> list[Trait]:
     """Return the traits of the values that a step's function gets without the caller passing them."""
     if isinstance(function, functools.partial):
         traits, values = _bound_to(function.func), _bound_arguments(function)
@@ -66,18 +86,25 @@ def _bound_arguments(partial: functools.partial[Any]) -> list[Any]:
     return [*partial.args, *(partial.keywords[name] for name in sorted(partial.keywords))]
 
 
-def _label(value: Any) -> list[str]:
+def _label(value: Any) -> list[Trait]:
     """Return the text of a simple value, the name of a function or a class, or nothing."""
     if isinstance(value, SIMPLE):
-        return [str(value)]
+        text = str(value)
+        return [Trait(text, text)]
     if not callable(value):
         return []
     if isinstance(value, functools.partial):
-        return [name_of(value), *(trait for argument in _bound_arguments(value) for trait in _label(argument))]
-    return [value.__qualname__] if isinstance(value, type) else [name_of(value)] if inspect.isroutine(value) else []
+        return [_name(value), *(trait for argument in _bound_arguments(value) for trait in _label(argument))]
+    if isinstance(value, type):
+        return [Trait(value.__qualname__, value.__qualname__)]
+    return [_name(value)] if inspect.isroutine(value) else []
 
 
-def _attributes(item: Any) -> list[str]:
+def _name(function: Any) -> Trait:
+    return Trait(name_of(function), name_of(function, is_portable=True))
+
+
+def _attributes(item: Any) -> list[Trait]:
     """Return the labels of an object's attributes. A dataclass may gain fields with defaults, so those do not count."""
     item = item.__self__ if inspect.ismethod(item) else item
     if item is None or isinstance(item, (*SIMPLE, type)) or inspect.ismodule(item) or inspect.isroutine(item):

@@ -35,7 +35,7 @@ from .._tasks.calls import in_thread
 from .._tasks.waits import block
 from .._transport.clock import POLL
 from .._workers.queue import LISTEN, NO_LIMIT, Grant
-from . import functions
+from . import branching, functions
 from .admission import admit
 from .aio import AnyHawser, sync_client
 from .callee import Callee
@@ -122,6 +122,7 @@ class WorkflowFunction(Callee[P, R]):
         }  # older runs have a bare name
         self._function = function
         functions.declared.add(self.full_name)
+        branching.install(function)
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
         self._limit_definition = self._limit._definition(self.full_name) if self._limit else NO_LIMIT

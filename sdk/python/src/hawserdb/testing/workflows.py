@@ -19,6 +19,7 @@ from .._base.wake import WAKE
 from .._client.client import Hawser
 from .._workers.queue import TOPIC
 from ..durable import inspection
+from ..durable.branch_labels import ambiguity_listeners
 from ..durable.handle import AsyncRunHandle, RunHandle
 from ..durable.journal import PREFIX, WORKFLOW, wake_of
 from ..durable.workflow import AnyWorkflow, WorkflowFunction
@@ -34,14 +35,17 @@ POLL = 0.005  # seconds
 class Kit(Hawser):
     """The value of the pytest fixture ``hawser``: a client of a node with a test clock.
 
-    Its waits raise TimeoutError after ``timeout`` real seconds, and AssertionError if ``replay_always`` finds a difference.
+    Its waits raise TimeoutError after ``timeout`` real seconds, and AssertionError if ``replay_always`` finds a difference,
+    or if branches that a replay cannot tell apart make equal calls.
     """
 
     def __init__(self) -> None:
         super().__init__()
         self._workers: list[KitWorker] = []
         self._has_raised = False
+        self._ambiguities: list[str] = []
         self._jump(0)
+        ambiguity_listeners.add(self._note_ambiguity)
 
     def __exit__(self, *_: object) -> None:
         for worker in self._workers:
@@ -50,8 +54,12 @@ class Kit(Hawser):
             for worker in self._workers:
                 worker.ended.result()
         finally:
+            ambiguity_listeners.discard(self._note_ambiguity)
             self.close()
         self._raise_difference()
+
+    def _note_ambiguity(self, warning: str) -> None:
+        self._ambiguities.append(warning)
 
     def worker(self, *workflows: types.ModuleType | AnyWorkflow, threads: int = 8, replay_always: bool = False) -> None:
         """Start a worker in this process, where the test's mocks apply. It stops at the end of the test.
@@ -170,7 +178,7 @@ class Kit(Hawser):
 
     def _raise_difference(self) -> None:
         """Raise the first difference of a test, once."""
-        found = [text for worker in self._workers for text in worker.differences]
+        found = [text for worker in self._workers for text in worker.differences] + self._ambiguities
         if found and not self._has_raised:
             self._has_raised = True
             raise AssertionError(found[0])

@@ -1,0 +1,168 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Wraps the functions of the standard library that start tasks and threads, so that a run knows its branches.
+
+Outside of runs the wrappers only call the original functions.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+import inspect
+import sys
+import threading
+import types
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .._engine.labels import MAIN
+from .branch_labels import BranchLabels, task_or_thread
+from .execution import inside, setting
+from .tasks import branch_of_caller
+
+if TYPE_CHECKING:
+    from .run import Run
+
+active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
+"""The run that the caller belongs to."""
+_submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
+
+_TASK_STARTERS = ("create_task", "ensure_future", "_ensure_future")  # functions of asyncio.tasks, like the next ones
+_UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")  # they start tasks in the order of a set
+
+_original_as_completed: Callable[..., Any] = asyncio.as_completed
+
+
+class _Parent(NamedTuple):
+    """A branch that starts another branch."""
+
+    labels: BranchLabels
+    label: str
+
+
+def context_of_run() -> contextvars.Context | None:
+    """Return a context that has the caller's run, or None outside a run."""
+    return contextvars.copy_context() if active_run.get() else _submitted_by.get()
+
+
+def install(function: Callable[..., Any]) -> None:
+    """Install the wrappers for a workflow or a step. Its module may have imported ``as_completed`` before that was wrapped."""
+    _wrap_standard_library()
+    names = getattr(inspect.unwrap(function), "__globals__", {})
+    if names.get("as_completed") is _original_as_completed:
+        names["as_completed"] = _as_completed
+
+
+@functools.cache
+def _wrap_standard_library() -> None:
+    _wrap_submit()
+    wrap_create_task(asyncio.BaseEventLoop)
+    asyncio.as_completed = asyncio.tasks.as_completed = _as_completed
+
+
+def _parent_in(context: contextvars.Context | None) -> _Parent | None:
+    """Return the caller's branch, unless that has no position or belongs to no running scope."""
+    run = context.get(active_run) if context else None
+    if not (context and run) or run._own_execution.closed.done():
+        return None
+    execution, attempt = run._own_execution, context.get(inside)
+    if attempt and attempt.execution is execution and attempt not in execution.attempts:
+        return None  # a task that has outlived its step
+    scope = attempt if attempt and attempt.execution is execution else execution
+    if scope.branch is None:
+        return None
+    label = MAIN if branch_of_caller() == scope.branch else scope.labels.by_caller.get(task_or_thread())
+    return None if label is None else _Parent(scope.labels, label)
+
+
+@functools.cache
+def wrap_create_task(loop_class: type[asyncio.AbstractEventLoop]) -> None:
+    """Make the loops of a class label the tasks of runs. The tasks of a class that cannot be changed stay unnumbered."""
+    create_task: Callable[..., Any] = loop_class.create_task
+
+    @functools.wraps(create_task)
+    def create_task_in_run(loop: Any, coro: Any, *args: Any, **kwargs: Any) -> Any:
+        parent = _parent_in(context_of_run())
+        starter = _asyncio_function_in(sys._getframe(1)) if parent else ""
+        if not parent or starter in _UNORDERED:
+            return create_task(loop, coro, *args, **kwargs)
+        # From Python 3.12 on, wait_for starts no task, and a run must survive that upgrade.
+        label = parent.label if starter == "wait_for" else parent.labels.next_label(parent.label, getattr(coro, "__name__", ""))
+        task = create_task(loop, coro, *args, **kwargs)
+        parent.labels.by_caller[task] = label
+        return task
+
+    with contextlib.suppress(TypeError):
+        loop_class.create_task = create_task_in_run  # type: ignore[method-assign]
+
+
+def _asyncio_function_in(frame: types.FrameType | None) -> str:
+    """Return the name of the function of ``asyncio.tasks`` that starts a task, or an empty string."""
+    while frame and frame.f_globals.get("__name__") == "asyncio.tasks":
+        if frame.f_code.co_name not in _TASK_STARTERS:
+            return frame.f_code.co_name
+        frame = frame.f_back
+    return ""
+
+
+@functools.wraps(_original_as_completed)
+def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
+    has_order = isinstance(fs, Iterable) and not (isinstance(fs, set | frozenset) or asyncio.isfuture(fs))
+    if has_order and context_of_run():
+        fs = map(_start, dict.fromkeys(fs))  # asyncio would start the coroutines in the order of their addresses
+    return _original_as_completed(fs, *args, **kwargs)
+
+
+def _start(awaitable: Any) -> asyncio.Future[Any]:
+    """Start an item of ``as_completed``. Because of this frame, the task does not count as started by asyncio."""
+    return asyncio.ensure_future(awaitable)
+
+
+def _wrap_submit() -> None:
+    """Make ``ThreadPoolExecutor.submit`` pass on the caller's run, and label the call.
+
+    Threads inherit no context, so a step in ``pool.map`` would be an ordinary call, and each replay would repeat it.
+    """
+    submit: Callable[..., Any] = concurrent.futures.ThreadPoolExecutor.submit
+
+    @functools.wraps(submit)
+    def submit_in_run(pool: Any, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        context = context_of_run()
+        if not context or _has_own_interpreters(pool):
+            return submit(pool, function, *args, **kwargs)
+        parent = _parent_in(context)
+        label = parent.labels.next_label(parent.label, _name_of_call(function, args)) if parent else ""
+
+        def call_in_run() -> Any:
+            thread = threading.current_thread()
+            labels: Any = parent.labels.by_caller if parent else {}
+            labels[thread] = label
+            try:
+                with setting(_submitted_by, context):
+                    return function(*args, **kwargs)
+            finally:
+                labels.pop(thread, None)
+
+        return submit(pool, call_in_run)
+
+    concurrent.futures.ThreadPoolExecutor.submit = submit_in_run  # type: ignore[method-assign]
+
+
+def _has_own_interpreters(pool: object) -> bool:
+    """Report whether a pool pickles its calls for other interpreters, which know no run."""
+    module = sys.modules.get("concurrent.futures.interpreter")
+    return isinstance(pool, getattr(module, "InterpreterPoolExecutor", ()))
+
+
+def _name_of_call(function: Any, args: tuple[Any, ...]) -> str:
+    """Return the name of a submitted function. ``asyncio.to_thread`` submits it as an argument of ``Context.run``."""
+    if isinstance(function, functools.partial):
+        return _name_of_call(function.func, (*function.args, *args))
+    if args and isinstance(getattr(function, "__self__", None), contextvars.Context):
+        return _name_of_call(args[0], args[1:])
+    return str(getattr(function, "__name__", ""))
