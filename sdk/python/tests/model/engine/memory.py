@@ -20,6 +20,7 @@ from hawserdb._engine import commands, events
 from hawserdb._engine.engine import Engine
 from hawserdb._engine.journal import name_of_question
 from hawserdb._engine.kinds import FAILED
+from hawserdb._engine.labels import MAIN, Branch
 from hawserdb._engine.operation import Code, Deadline, Kind, Operation, Origin, Settings
 from hawserdb._engine.questions import withdraw_unreached
 from hawserdb._engine.retry import reopen
@@ -70,6 +71,8 @@ class Task:
     previous: str = ""
     handles: tuple = ()
     is_side: bool = True
+    label: str = MAIN
+    key: str = ""  # the result of the first step of a chained branch
     flow: object = None
     is_ready: object = None
     is_done: bool = False
@@ -81,6 +84,10 @@ def function_of(op):
     if op["kind"] == "child" or op.get("style") == "named":
         return f":{op.get('old_id', op['id'])}"
     return "services:Service.check" if op.get("style") == "object" and op["kind"] == "step" else f"{op['home']}:{op['name']}"
+
+
+def line_of(op):
+    return f"{op['id']} {op['hours']}"
 
 
 class World:
@@ -126,10 +133,12 @@ class Process:
         defined = [*programs.operations(self.run.body(version))]
         defined += [op for op in self.run.ops().values() if op["id"] not in self.ops and (op.get("kept") or op["kind"] == "child")]
         functions = {function_of(op) for op in defined if op["kind"] in ("step", "pool", "child")}
+        functions |= {function_of(op) for op in self.ops.values() if op.get("is_key")}
         self.decorated = {function_of(op) for op in defined if op.get("style")}
-        self.engine = Engine(
-            self.journal, Code(f"v{version}", functions.__contains__, bool), Settings(3, 60), f"{self.execution.id}.", 0
-        )
+        lines = {line_of(op) for op in self.ops.values() if op["kind"] in programs.WAITS}
+        code = Code(f"v{version}", functions.__contains__, lines.__contains__)
+        self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
+        self.labels, self.racing = set(), []  # of all tasks so far; the tasks that continue in a random order
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
         self.pending, self.timers = [], {}  # the slow work that the world has yet to end, and the time of each wait
         self.listeners = self.connections = self.calls = 0
@@ -145,7 +154,7 @@ class Process:
         return self.is_async and any(task.is_queued for task in self.tasks)
 
     def execute(self):
-        main = self.spawn(Task(is_side=False), self.body, self.run.body())
+        main = self.spawn(Task(is_side=False), MAIN, self.body, self.run.body())
         try:
             while self.settle() and not main.is_done:
                 self.move_world()
@@ -174,6 +183,9 @@ class Process:
             while task := next((task for task in self.tasks if not task.is_done and task.is_ready()), None):
                 task.is_ready = next(task.flow, None)
                 task.is_done = task.is_ready is None
+            if self.racing:
+                self.racing.pop(self.rng.randrange(len(self.racing)))
+                continue
             if not self.engine.root.held:
                 return True
             self.clock += 0.001 if self.pending else 0.25
@@ -213,8 +225,9 @@ class Process:
 
     # The interpreter. Each method is a generator that yields the condition under which its task continues.
 
-    def spawn(self, parent, flow, *args):
-        task = Task(parent.previous if self.is_async else "", parent.handles, bool(self.tasks), is_ready=lambda: True)
+    def spawn(self, parent, label, flow, *args):
+        task = Task(parent.previous if self.is_async else "", parent.handles, bool(self.tasks), label, is_ready=lambda: True)
+        self.labels.add(label)
         task.flow = flow(task, *args)
         self.tasks.append(task)
         return task
@@ -243,7 +256,7 @@ class Process:
         self.reference.saw(self.run, self.execution, op, outcome)
 
     def gather(self, task, op):
-        tasks = [self.spawn(task, self.body, branch) for branch in op["branches"]]
+        tasks = [self.spawn(task, f"{op['id']}.{number}", self.body, branch) for number, branch in enumerate(op["branches"])]
         yield lambda: all(each.is_done for each in tasks)
 
     def pool(self, task, op):
@@ -251,14 +264,18 @@ class Process:
             task.is_queued = True
             yield lambda: task in [each for each in tasks if not each.is_done][: op["width"]]
             task.is_queued = False
-            yield from self.body(task, [self.ops[member["id"]]])
+            if op.get("jitter"):
+                self.racing.append(task)
+                yield lambda: task not in self.racing
+            for step in programs.steps_of(op, member):
+                yield from self.body(task, [step])
+                task.key = self.run.records[step["id"]].outcomes[0]
 
-        members = self.rng.sample(op["body"], len(op["body"])) if self.is_async and op.get("as_completed") else op["body"]
-        tasks = [self.spawn(task, item, member) for member in members]
+        tasks = [self.spawn(task, f"{op['id']}.{number}", item, member) for number, member in enumerate(op["body"])]
         yield lambda: all(each.is_done for each in tasks)
 
     def race(self, task, op):
-        tasks = {member["id"]: self.spawn(task, self.body, [member]) for member in op["body"]}
+        tasks = {member["id"]: self.spawn(task, member["id"], self.body, [member]) for member in op["body"]}
         yield lambda: any(each.is_done for each in tasks.values())
         winner = next(name for name, each in tasks.items() if each.is_done)
         for each in tasks.values():
@@ -272,7 +289,8 @@ class Process:
         self.connections -= 1
 
     def ask(self, task, op):
-        self.feed(self.engine.root, events.Asked(text := f"{op['id']}?", task.previous, bool(task.handles), task.is_side))
+        text, branch = f"{op['id']}?", Branch(task.label, self.labels)
+        self.feed(self.engine.root, events.Asked(text, task.previous, bool(task.handles), task.is_side, branch))
         task.previous, asked = name_of_question(text), self.journal.questions.setdefault(text, {})
         if "answer" not in asked:
             withdraw_unreached(self.engine.shared)
@@ -284,15 +302,16 @@ class Process:
 
     def operation(self, task, op):
         fields = {"previous": task.previous, "handles": task.handles, "is_side": task.is_side, "is_async": self.is_async}
+        fields["branch"] = Branch(task.label, self.labels)
         kind, source = Kind(op["kind"]), op.get("pool", op)
         if op["kind"] in programs.WAITS:
             name = f"(sleep {op['id']})" if op.get("key") else SLEEP if kind is Kind.SLEEP else RECEIVE
-            fields |= {"deadline": Deadline(op["hours"] * HOUR), "default": {"result": None}}
+            fields |= {"deadline": Deadline(op["hours"] * HOUR), "default": {"result": None}, "line": line_of(op)}
             return Operation(kind, name, "key" in op, "none", lambda _: False, **fields)
         function, has_key = function_of(source), kind is Kind.STEP and not op.get("style")
         has_new_argument = op.get("edit") == "argument" and "old_id" in op
         name = op["old_id" if has_new_argument else "id"] if has_key else function.partition(":")[2]
-        args = op["id"] if "pool" in op else "chain" if has_new_argument else "rope"
+        args = op["id"] + task.key if "pool" in op else "chain" if has_new_argument else "rope"
         if function.startswith("services:"):
             state = f"counter {self.calls % 2}" if self.shares_object and not task.is_side else op["id"]
             fields["origin"] = Origin(state=state, owner=state)
@@ -317,7 +336,8 @@ class Process:
         if self.is_async and not step.is_cancelled:
             self.feed(step, events.Seen({}))
         self.feed(step, events.Left())
-        task.previous = step.key
+        if self.is_async or not task.is_side:  # the threads of a pool have no anchor
+            task.previous = step.key
         if "error" in step.record and not step.is_cancelled:
             self.saw(op, step.record["error"])
             raise Failure(step.key)

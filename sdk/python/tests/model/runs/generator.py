@@ -31,12 +31,21 @@ MAX_OPERATIONS = 12
 
 # A plan's theme makes some features likelier, and its focus makes some kinds of operations frequent.
 FOCUS = {
-    "deploys": [["step"], ["step"], ["step"], ["receive"], ["receive"], ["sleep"], ["ask"], ["child"]],
+    "deploys": [["step"], ["step"], ["step"], ["receive"], ["receive"], ["sleep"], ["sleep"], ["ask"], ["child"]],
     "hosts": [["step"]],
     "failures": [["step"], ["child"], ["child"]],
-    "parallel": [["pool"], ["gather", "connect", "receive"], ["gather", "connect", "sleep"], ["race"], ["gather", "child", "ask"]],
+    "streams": [["step"]],
+    "parallel": [
+        ["pool"],
+        ["pool", "ask"],
+        ["pool", "sleep"],
+        ["gather", "connect", "receive"],
+        ["gather", "connect", "sleep"],
+        ["race"],
+        ["gather", "child", "ask"],
+    ],
 }
-THEMES = ["deploys", "deploys", "deploys", "hosts", "hosts", "failures", "parallel", "parallel"]
+THEMES = ["deploys", "deploys", "deploys", "hosts", "hosts", "failures", "parallel", "parallel", "parallel", "streams"]
 
 
 def generate(rng: random.Random) -> Plan:
@@ -70,10 +79,13 @@ class Generator:
         self.timeouts = features.choice([0.2, 0.9])  # how often a first wait gets no message
         self.failures = 0.4 * has(0.2, failures=1)
         self.once, self.stream = 0.3 * has(0.2, failures=0.4), 0.5 * has(0.2)
+        if theme == "streams":
+            self.once, self.stream = 0.7, 0.9
         self.edits = features.choice([1, 1, 2, 3]) * has(0.15, deploys=1)
         self.edited = [kind for kind in focus if kind in EDITS] if has(0.7) else []
         self.faults = {kind: weight for kind, weight in FAULTS.items() if has(0.3 if kind in ("kill", "outage") else 0.15)}
         self.faults |= {"terminate": 2} if has(0, parallel=0.6) else {}
+        self.faults |= {"pause": 6} if has(0, streams=0.8) else {}
         self.options = {"uvloop": has(0.1, hosts=0.5), "field": self.edits and has(0.3), "threads": 2 * has(0.1)}
         self.options["workers"] = 2 * has(0.1, hosts=0)
         self.options["announce"] = "ask" in self.kinds and has(0.7)
@@ -114,7 +126,8 @@ class Generator:
             waits = [self.op(wait, is_async, 2, True) for wait in rng.sample(programs.WAITS, rng.randint(0, 2))]
             op["body"] = [*waits, *(self.head("step") | self.function(is_async) for _ in range(2 - len(waits)))]
         elif kind == "pool":
-            op |= self.function(is_async) | self.some(as_completed=0.7) | {"width": rng.randint(1, 3)}
+            op |= self.function(is_async) | self.some(chained=0.7, jitter=0.6) | {"width": rng.randint(1, 3)}
+            op |= rng.choice([{}, {"group": True}, {"as_completed": True}, {"as_completed": True}])
             op["body"] = [self.head("item") for _ in range(rng.randint(4, 8))]
             self.size -= len(op["body"])
         if programs.can_fail(op) and (is_branch or rng.random() < 0.55):
@@ -144,6 +157,10 @@ class Generator:
             op = ops[min(self.rng.randrange(len(ops)), self.rng.randrange(len(ops)))]
             op["edit"] = self.rng.choice(EDITS[op["kind"]])
             op.pop("kept", None)  # from an earlier edit
+            if op["edit"] == "duration" and self.rng.random() < 0.6:  # the anchor of the wait changes too
+                body = next(body for body in bodies if op in body)
+                step = self.head("step") | self.function(is_async=False) | {"edit": self.rng.choice(["add", "add", "remove"])}
+                body.insert(body.index(op), step)
             if op["kind"] == "step" and op["edit"] in ("add", "remove"):
                 op |= self.some(kept=0.6 if op["edit"] == "remove" else 0.2)
                 namesake = self.rng.choice(ops)  # half of these steps have the name of another one

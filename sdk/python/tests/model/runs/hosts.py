@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import functools
 import multiprocessing
 import random
@@ -26,6 +27,9 @@ LINGER = 0.3  # seconds for which a database stays in use after its call, so tha
 SLICE, SLICES = 0.6, 8  # the host "slices" blocks its loop this long and this often, and yields in between
 BLOCKERS, MAX_BLOCK = ["blocking", "slices"], SLICE * SLICES
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
+
+operation: contextvars.ContextVar[str] = contextvars.ContextVar("operation")
+"""The id of a step whose arguments must not contain that id."""
 
 _numbers = 0  # the last number that a coroutine has taken
 _slices: list[float] = []  # the start of each slice
@@ -188,6 +192,15 @@ def square(number: int) -> int:
 def map_in_forks() -> list[int]:
     with concurrent.futures.ProcessPoolExecutor(2, multiprocessing.get_context("fork")) as pool:
         return list(pool.map(square, range(4)))
+
+
+def sleep_randomly() -> None:
+    time.sleep(random.random() / 100)
+
+
+async def yield_randomly() -> None:
+    for _ in range(random.randrange(5)):
+        await asyncio.sleep(0)
 
 
 def run(function: Callable[[], None]) -> None:

@@ -135,7 +135,7 @@ class Observer:
         for op in run.pending():
             if (op["kind"] == "ask" and self.reference.is_blocked(run, op)) or (op.get("once") and run.executions[1:]):
                 return True
-        return run.has_crossed or (len(run.executions) > 1 and any("pool" in op for op in run.pending()))
+        return run.has_crossed
 
     def _compare_questions(self, run: Run, status: RunStatus) -> Violation | None:
         """Check the questions of a run that has left its worker. It must wait for one that its code has reached."""

@@ -14,7 +14,9 @@ Each operation has a unique ``id`` and one of these kinds:
     child    is a workflow itself, which the parent calls, or spawns and awaits
     gather   runs ``branches`` in parallel
     race     runs the single operations of its ``body`` until the first one ends
-    pool     runs the steps of its ``body``, which share a function, ``width`` at a time
+    pool     runs the steps of its ``body``, which share a function, ``width`` at a time: with gather, ``as_completed``,
+             a task ``group`` or threads. If it is ``chained``, each branch first makes a call that equals those of the other
+             branches, and passes the result to its step. With ``jitter``, the branches race for those calls.
     connect  waits for the world outside of any step
     fork     maps a decorated step over a pool of forked processes
 
@@ -35,6 +37,7 @@ Op = dict[str, Any]
 # The keys that the shrinker may delete.
 OPTIONAL = {"async", "style", "host", "once", "stream", "failure", "handler", "edit", "kept", "key", "spawn", "as_completed"}
 OPTIONAL |= {"announce", "uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
+OPTIONAL |= {"group", "chained", "jitter"}
 
 WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")
@@ -78,6 +81,15 @@ def operations(body: list[Op]) -> Iterator[Op]:
         yield op
         for inner in [*op.get("branches", ()), op.get("handler", ()), () if op["kind"] == "child" else op.get("body", ())]:
             yield from operations(list(inner))
+
+
+def steps_of(pool: Op, item: Op) -> list[Op]:
+    """Return the steps of one branch of a pool."""
+    step = {**pool, **item, "kind": "step", "pool": pool}
+    if not pool.get("chained"):
+        return [step]
+    key = {"kind": "step", "id": f"{item['id']}key", "home": "keys", "name": f"{pool['id']}_key", "style": "decorated"}
+    return [key | {"is_key": True}, step]
 
 
 def workflows_of(roots: list[Op]) -> Iterator[Op]:
@@ -153,8 +165,6 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
         edited = [op for op in segment if "edit" in op]
         if edited and max(waits.values(), default=0) > 1:
             return False
-        if len(edited) > 1 and any(op["edit"] == "duration" and "key" not in op for op in edited):
-            return False  # a wait whose anchor and duration both change is new
     return True
 
 

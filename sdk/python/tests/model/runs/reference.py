@@ -84,7 +84,7 @@ class Run:
         """Return the operations of some versions, by default of both. An item of a pool is a step."""
         ops = {op["id"]: op for version in versions or (0, 1) for op in programs.operations(self.body(version))}
         pools = [op for op in ops.values() if op["kind"] == "pool"]
-        return ops | {item["id"]: {**pool, **item, "kind": "step", "pool": pool} for pool in pools for item in pool["body"]}
+        return ops | {step["id"]: step for pool in pools for item in pool["body"] for step in programs.steps_of(pool, item)}
 
     @property
     def has_crossed(self) -> bool:
@@ -103,8 +103,9 @@ class Run:
             if op["kind"] == "gather":
                 found = [inner for branch in op["branches"] for inner in self.pending(branch)]
             elif op["kind"] == "pool":
-                items = [self.ops()[item["id"]] for item in op["body"] if item["id"] not in execution.seen]
-                found = sorted(items, key=lambda item: item["id"] not in execution.reached)[: op["width"]]
+                branches = [programs.steps_of(op, item) for item in op["body"] if item["id"] not in execution.seen]
+                branches.sort(key=lambda steps: steps[0]["id"] not in execution.reached)
+                found = [steps[-1] if steps[0]["id"] in execution.seen else steps[0] for steps in branches[: op["width"]]]
             elif op["id"] not in execution.seen:
                 is_racing = op["kind"] == "race" and not any(member["id"] in execution.seen for member in op["body"])
                 found = op["body"] if is_racing else [op]
@@ -127,10 +128,12 @@ class Run:
         return next((op for op in self.pending() if self.has_error(op)), None) if self.executions else None
 
     def may_ask_about_replay(self) -> bool:
-        """Report whether the replay rules allow a question: a new step may replace a recorded one."""
+        """Report whether the replay rules allow a question: a new operation may replace a recorded one."""
         if not self.has_crossed:
             return False
         current, everything = self.ops(self.executions[-1].version), self.ops()
+        if self._may_replace_wait(current):
+            return True
         recorded = [
             op for name, op in everything.items() if op["kind"] in ("step", "child") and self.records[name].earliest < math.inf
         ]
@@ -142,6 +145,15 @@ class Run:
         if has_other_edit and any(op.get("edit") in ("rename", "move") for op in recorded):  # their functions no longer exist
             return True
         return sum(bool(op.get("once")) for op in recorded) > 1
+
+    def _may_replace_wait(self, current: dict[str, Op]) -> bool:
+        """Report whether the run is at a wait that may be a recorded one, whose source line a deploy has changed or removed."""
+        has_two_edits = len(programs.edits_of(self.workflow)) > 1
+        recorded = [
+            op for name, op in self.ops().items() if op["kind"] in programs.WAITS and self.records[name].earliest < math.inf
+        ]
+        gone = [op for op in recorded if op["id"] not in current or (op.get("edit") == "duration" and has_two_edits)]
+        return any(op["kind"] == old["kind"] for op in self.pending() for old in gone if "key" not in old)
 
     def violation(self, invariant: Invariant, check: str, text: str) -> Violation:
         return Violation(invariant, check, f"run {self.name}: {text}")

@@ -121,7 +121,7 @@ class Renderer:
         arguments = ("item" if is_pool else f'"{op["id"]}"') + (", stream=True" if op.get("stream") else "")
         options = ([f'name="{op.get("old_id", op["id"])}"'] if style == "named" else []) + self.options(op)
         lines = [f"@durable.step({', '.join(options)})" if options else "@durable.step"] if style else []
-        lines.append(f"{'async ' * is_coroutine}def {op['name']}(at, {'item' if is_pool else 'order'}):")
+        lines.append(f"{'async ' * is_coroutine}def {op['name']}(at, {'item, key=None' if is_pool else 'order'}):")
         self.homes[op["home"]].append("\n".join([*lines, f"    return {host}(at, {arguments})"]))
 
     def options(self, op: Op) -> list[str]:
@@ -178,15 +178,36 @@ class Renderer:
         bodies = {member["id"]: [member] for member in op["body"]}
         return self.branches(bodies) + self.report(op, f"hosts.first({', '.join(bodies)})")
 
+    def branch_of_pool(self, op: Op) -> list[str]:
+        lines = [f"{self.wait}hosts.{'yield_randomly' if self.is_async else 'sleep_randomly'}()"] if op.get("jitter") else []
+        if not op.get("chained"):
+            return [*lines, f"at(item).saw({self.wait}{self.call(op, 'item', 'item')})"]
+        function, host = f"{op['id']}_key", "await hosts.client" if self.is_async else "hosts.call"
+        self.homes["keys"].append(f"@durable.step\n{self.definition} {function}(at):\n    return {host}(at, hosts.operation.get())")
+        return [
+            *lines,
+            'hosts.operation.set(f"{item}key")',
+            f'at(f"{{item}}key").saw(key := {self.wait}keys.{function}(at))',
+            f"at(item).saw({self.wait}{self.call(op, 'item', 'item, key')})",
+        ]
+
     def render_pool(self, op: Op) -> list[str]:
-        name, items, call = op["id"], [item["id"] for item in op["body"]], self.call(op, "item", "item")
+        name, items, branch = op["id"], [item["id"] for item in op["body"]], self.branch_of_pool(op)
         if not self.is_async:
             return [
+                f"def {name}(item):",
+                *_indent(branch),
                 f"with ThreadPoolExecutor({op['width']}) as pool:",
-                f"    list(pool.map(lambda item: at(item).saw({call}), {items}))",
+                f"    list(pool.map({name}, {items}))",
             ]
         lines = [f"{name}_slots = asyncio.Semaphore({op['width']})", f"async def {name}(item):"]
-        lines += [f"    async with {name}_slots:", f"        at(item).saw(await {call})"]
+        lines += _indent([f"async with {name}_slots:", *_indent(branch)])
         if op.get("as_completed"):
             return [*lines, f"for done in asyncio.as_completed(hosts.coroutines({name}, {items})):", "    await done"]
+        if op.get("group"):
+            return [
+                *lines,
+                "async with asyncio.TaskGroup() as group:",
+                f"    [group.create_task({name}(item)) for item in {items}]",
+            ]
         return [*lines, f"await asyncio.gather(*map({name}, {items}))"]

@@ -60,7 +60,7 @@ def check_announcements(session: Session, run: Run) -> None:
 
 
 def check_stream(session: Session, run: Run) -> None:
-    """Check that after the resets a reader has exactly the text of each step's recorded call."""
+    """Check that after the resets a reader has exactly the text of each step's recorded call, and never a part of it."""
     if session.announces:
         check_announcements(session, run)
     calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
@@ -74,7 +74,7 @@ def check_stream(session: Session, run: Run) -> None:
             value for values in steps.values() for value in values if isinstance(value, str) and re.match(rf"{name}[ #]", value)
         ]
         expected, op = [f"{name} begins", call.receipt], run.ops()[name]
-        is_late = op.get("once") and call.is_interrupted  # a former owner records such an outcome, but cannot stream
-        if shown != (expected[: len(shown)] if is_late else expected):
+        is_late = op.get("once") and call.is_interrupted  # a former owner records such an outcome, and resets its chunks
+        if shown != expected and (shown or not is_late):
             raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}")
     session.stage.count("streams")
