@@ -20,7 +20,7 @@ from wait import until
 
 import hawserdb
 
-NAMES = ("chat", "approval", "nested", "deep", "blocking", "crowd", "flood", "memory", "pair", "factory")
+NAMES = ("chat", "approval", "nested", "deep", "blocking", "crowd", "flood", "memory", "pair", "factory", "research", "edited")
 GRAPHS = {name: f"server_project:{name}" for name in NAMES}
 PATH = os.pathsep.join(str(path.resolve()) for path in (pathlib.Path(hawserdb.__file__).parents[1], pathlib.Path(__file__).parent))
 TIMEOUT = 120

@@ -22,7 +22,7 @@ from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResu
 from langgraph.graph import MessagesState, StateGraph
 from langgraph.runtime import Runtime
 from langgraph.types import interrupt
-from langgraph_sdk import Auth
+from langgraph_sdk import Auth, get_client
 from starlette.applications import Starlette
 from starlette.responses import JSONResponse
 from starlette.routing import Route
@@ -117,6 +117,7 @@ class State(MessagesState):
     user: str
     answers: list
     pid: int
+    url: str
 
 
 async def reply(state: State):
@@ -139,6 +140,11 @@ async def ask(_: State):
         pathlib.Path(f"fail-{first}").unlink()
         raise ValueError("the tool is broken")
     return {"answers": [first, interrupt("second?")]}
+
+
+async def ask_once(state: State):
+    crash_point(f"before-{len(state.get('answers', []))}")
+    return {"answers": [*state.get("answers", []), interrupt("sure?")]}
 
 
 barrier = threading.Barrier(40)
@@ -180,6 +186,18 @@ def confirm(_: State):
     interrupt("sure?")
 
 
+async def catch_everything(state: State):
+    """Calls a subgraph and the server, and falls back after any exception."""
+    try:
+        values = await chat.compile().ainvoke(state)
+        if url := state.get("url"):
+            await get_client(url=url, api_key=None).threads.count()
+        return {"messages": values["messages"]}
+    except BaseException as error:
+        pathlib.Path(f"caught-{state['messages'][-1].text}").write_text(repr(error))
+        return {"messages": [("ai", "nothing")]}
+
+
 def sequence(*nodes):
     builder = StateGraph(State, Context).add_sequence(nodes)
     return builder.set_entry_point(next(iter(builder.nodes)))
@@ -192,6 +210,8 @@ flood = sequence(overflow, reply)
 memory = sequence(remember)
 pair = sequence(confirm).add_node("other", confirm).set_entry_point("other")
 approval = sequence(ask)
+research = sequence(catch_everything, sign)
+edited = sequence(("inner", sequence(send, ("first", ask_once), ("second", ask_once)).compile()))
 nested = sequence(("inner", chat.compile(checkpointer=True)))
 
 

@@ -27,7 +27,7 @@ def front(hawser, tmp_path_factory):
 def workers(front):
     """Two live workers, by pid."""
     front.workers = [each for each in front.workers if each.poll() is None]
-    front.workers += [front.deployment.start() for _ in range(2 - len(front.workers))]
+    front.workers += [front.deployment.start("--grace", str(TIMEOUT)) for _ in range(2 - len(front.workers))]
     return {each.pid: each for each in front.workers}
 
 
@@ -88,8 +88,8 @@ def test_a_paused_worker_writes_nothing(front, workers, thread):
     assert written() == before
 
 
-@pytest.mark.parametrize("graph", ["chat", "nested"])
-def test_sigterm_finishes_the_step_and_hands_over_the_run(front, workers, thread, graph):
+@pytest.mark.parametrize("graph", ["chat", "research"])
+def test_sigterm_finishes_the_step_of_the_root_graph_and_hands_over_the_run(front, workers, thread, graph):
     hold = front.deployment.hold()
     run = front.sdk.runs.create(thread, graph, input=say(hold.text))["run_id"]
     stopped = workers[hold.await_workers()[0]]
@@ -100,6 +100,45 @@ def test_sigterm_finishes_the_step_and_hands_over_the_run(front, workers, thread
     assert stopped.wait(120) == 0
     assert texts(values) == turns(hold.text)
     assert hold.await_workers() == [stopped.pid] != [values["pid"]]
+
+
+@pytest.mark.parametrize(("point", "is_root"), [("before-0", False), ("before-1", False), ("before-0", True), ("before-1", True)])
+def test_an_answer_after_an_edit_arrives_once_through_a_kill(front, workers, thread, point, is_root):
+    front.sdk.runs.wait(thread, "edited", input=say("hi"))
+    checkpoint = None if is_root else front.sdk.threads.get_state(thread)["tasks"][0]["checkpoint"]
+    front.sdk.threads.update_state(thread, {"tone": "dry"}, checkpoint=checkpoint)
+    (front.deployment.folder / f"kill-{point}").touch()
+    assert len(front.sdk.runs.wait(thread, "edited", command={"resume": "yes"})["__interrupt__"]) == 1
+    await_kill(workers)
+    assert front.sdk.runs.wait(thread, "edited", command={"resume": "no"})["answers"] == ["yes", "no"]
+
+
+def test_the_end_of_the_grace_period_reaches_no_node_and_is_no_crash(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        server, holds = deployment.start("--grace", "0"), [deployment.hold(), deployment.hold()]
+        graphs = zip(("research", "blocking"), holds, strict=True)
+        runs = [server.sdk.runs.create(None, graph, input=say(hold.text)) for graph, hold in graphs]
+        for hold in holds:
+            hold.await_workers()
+        server.terminate()
+        assert server.wait(TIMEOUT) == 0
+        assert [file.name for start in ("caught", "cancelled", "done") for file in tmp_path.glob(f"{start}-*")] == []
+        for run in runs:
+            [entry] = deployment.hawser.agent(f"server/threads/{run['thread_id']}").load()["open"]
+            assert entry["attempt"] in entry["excused"]
+
+
+def test_a_node_can_call_its_server_during_a_shutdown(hawser, tmp_path):
+    with Deployment(tmp_path, hawser) as deployment:
+        server, hold = deployment.start("--grace", str(TIMEOUT)), deployment.hold()
+        server.sdk.runs.create(None, "research", input={**say(hold.text), "url": server.url})
+        hold.await_workers()
+        server.terminate()
+        until(lambda: "Shutting down" in server.log.read_text())
+        assert server.http.get("/ok").status_code == 503
+        hold.release()
+        assert server.wait(TIMEOUT) == 0
+        assert not list(tmp_path.glob("caught-*"))
 
 
 def test_queued_runs_keep_their_order_after_a_kill(front, workers, thread):

@@ -66,6 +66,7 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
     add("--allow-unauthenticated", action="store_true", help="serve other machines although the project has no auth")
     add("--allow-origin", dest="allow_origins", action="append", metavar="URL", help="accept this site's pages; may be repeated")
     add("--ttl", type=float, metavar="SECONDS", help="the time after which a dead process loses its runs (default: 3)")
+    add("--grace", type=float, metavar="SECONDS", help="the time that running steps get after SIGTERM (default: 25)")
     add("--run-timeout", type=float, metavar="SECONDS", help="the max duration of one attempt of a run (default: 86400)")
 
 

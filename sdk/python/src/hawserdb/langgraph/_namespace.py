@@ -28,26 +28,31 @@ SLACK = 1.01  # a refresh adds slightly more than the TTL, so that most reads ne
 Stored = dict[str, Any]
 
 
-def is_expired(item: Stored) -> bool:
+def host_time() -> float:
+    """Return the time of this host in seconds since 1970."""
+    return time()
+
+
+def is_expired(item: Stored, now: float) -> bool:
     """Report whether an item has expired."""
-    return bool(item.get("expires", math.inf) <= time())
+    return bool(item.get("expires", math.inf) <= now)
 
 
-def is_stale(item: Stored) -> bool:
+def is_stale(item: Stored, now: float) -> bool:
     """Report whether an item has less than its TTL left."""
-    return "ttl" in item and item["expires"] < time() + 60 * item["ttl"]
+    return "ttl" in item and item["expires"] < now + 60 * item["ttl"]
 
 
-def may_have_expired(labels: Mapping[str, str]) -> bool:
+def may_have_expired(labels: Mapping[str, str], now: float) -> bool:
     """Report whether the version with these labels may have expired items."""
-    return float(labels.get(EXPIRES, 0)) <= time()
+    return float(labels.get(EXPIRES, 0)) <= now
 
 
 class NamespaceItems:
     """Reads and changes the items of a namespace, safely with concurrent writers. Each save stores ``labels``."""
 
-    def __init__(self, agent: Agent) -> None:
-        self._agent = agent
+    def __init__(self, agent: Agent, clock: Callable[[], float]) -> None:
+        self._agent, self._clock = agent, clock
         self._agent._saves_often = True
         self.size = 0
         """The size of the items in bytes."""
@@ -69,12 +74,13 @@ class NamespaceItems:
         """Store items and add their timestamps. A value of None removes the item."""
 
         def edit(items: dict[str, Stored]) -> int:
-            now = datetime.datetime.now(datetime.timezone.utc).isoformat()
+            seconds = self._clock()
+            now = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat()
             for key, item in new.items():
                 old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
-                    expiry = {"expires": time() + 60 * item["ttl"]} if "ttl" in item else {}
-                    created = old["created_at"] if old and not is_expired(old) else now
+                    expiry = {"expires": seconds + 60 * item["ttl"]} if "ttl" in item else {}
+                    created = old["created_at"] if old and not is_expired(old, seconds) else now
                     items[key] = {**item, **expiry, "created_at": created, "updated_at": now}
             return len(new)
 
@@ -84,15 +90,16 @@ class NamespaceItems:
         """Restart the TTL of items."""
 
         def edit(items: dict[str, Stored]) -> int:
-            stale = [key for key in keys if is_stale(items.get(key, {}))]
-            items.update({key: {**items[key], "expires": time() + 60 * items[key]["ttl"] * SLACK} for key in stale})
+            stale = [key for key in keys if is_stale(items.get(key, {}), self._clock())]
+            items.update({key: {**items[key], "expires": self._clock() + 60 * items[key]["ttl"] * SLACK} for key in stale})
             return len(stale)
 
         self._change(edit, labels)
 
     def sweep(self, labels: Mapping[str, str]) -> int:
         """Remove the expired items, and return their number."""
-        return self._change(lambda items: len([items.pop(key) for key in list(items) if is_expired(items[key])]), labels)
+        now = self._clock()
+        return self._change(lambda items: len([items.pop(key) for key in list(items) if is_expired(items[key], now)]), labels)
 
     def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
         """Apply ``edit`` to the newest items, and save them. Return the number of changes that ``edit`` reports."""

@@ -14,7 +14,7 @@ import logging
 import math
 import threading
 import warnings
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -43,7 +43,7 @@ from .._client.aio import _call
 from .._client.client import Hawser, client_of
 from .._store.several import load_all
 from ._connection import Connection, Ready, connect
-from ._namespace import EXPIRES, NamespaceItems, Stored, is_expired, is_stale, may_have_expired
+from ._namespace import EXPIRES, NamespaceItems, Stored, host_time, is_expired, is_stale, may_have_expired
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
 
@@ -94,7 +94,8 @@ class HawserStore(BaseStore):
         self.embeddings = ensure_embeddings(index.get("embed")) if index else None
         self._prefix = prefix
         self._omits = (ttl or {}).get("omit_expired", True)
-        self._namespace_cache = LRUCache(lambda name: NamespaceItems(self.hawser.agent(name)))
+        clock = self._clock = self._new_clock()
+        self._namespace_cache = LRUCache(lambda name: NamespaceItems(self.hawser.agent(name), clock))
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
     @classmethod
@@ -122,6 +123,10 @@ class HawserStore(BaseStore):
         """
         store = cls(connect(conn_string), **options)
         return Connection(store, store._close)
+
+    def _new_clock(self) -> Callable[[], float]:
+        """Return the clock for timestamps and expiry. The server's store overrides this method."""
+        return host_time
 
     def _close(self) -> None:
         self.stop_ttl_sweeper()
@@ -227,7 +232,7 @@ class HawserStore(BaseStore):
     def _get(self, op: GetOp) -> Item | None:
         name, key = self._name(op.namespace), sanitize(str(op.key))
         item = self._namespace_cache[name].read().get(key)
-        if not item or (self._omits and is_expired(item)):
+        if not item or (self._omits and is_expired(item, self._clock())):
             return None
         if op.refresh_ttl:
             self._refresh([LocatedItem(name, op.namespace, key, item)])
@@ -235,7 +240,7 @@ class HawserStore(BaseStore):
 
     def _refresh(self, read: Sequence[LocatedItem]) -> None:
         """Restart the TTL of items, with one save per namespace."""
-        stale = [entry for entry in read if is_stale(entry.item)]
+        stale = [entry for entry in read if is_stale(entry.item, self._clock())]
         for name, namespace in {entry.name: entry.namespace for entry in stale}.items():
             self._namespace_cache[name].refresh([entry.key for entry in stale if entry.name == name], self._labels(name, namespace))
 
@@ -264,7 +269,7 @@ class HawserStore(BaseStore):
             yield from (
                 LocatedItem(name, candidates[name][0], key, item)
                 for key, item in items.items()
-                if not (self._omits and is_expired(item))
+                if not (self._omits and is_expired(item, self._clock()))
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
@@ -277,7 +282,7 @@ class HawserStore(BaseStore):
 
         def scored() -> Iterator[tuple[float | None, LocatedItem]]:
             for entry in self._items(self._namespaces(op.namespace_prefix)):
-                if matches(entry.item["value"], wanted):
+                if not wanted or matches(entry.item["value"], wanted):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
                         warnings.warn("HawserStore has items whose vectors have a different length: put() them again", stacklevel=1)
@@ -302,7 +307,7 @@ class HawserStore(BaseStore):
         unsure = {
             namespace: version
             for namespace, version in candidates
-            if EXPIRES in version.labels and may_have_expired(version.labels)
+            if EXPIRES in version.labels and may_have_expired(version.labels, self._clock())
         }
         nonempty = [namespace for namespace, _ in candidates if namespace not in unsure] + [
             entry.namespace for entry in self._items(unsure.items())
@@ -311,7 +316,11 @@ class HawserStore(BaseStore):
 
     def sweep_ttl(self) -> int:
         """Delete the expired items, and return their number."""
-        due = [(version.agent, namespace) for namespace, version in self._namespaces() if may_have_expired(version.labels)]
+        due = [
+            (version.agent, namespace)
+            for namespace, version in self._namespaces()
+            if may_have_expired(version.labels, self._clock())
+        ]
         return sum(self._namespace_cache[name].sweep(self._labels(name, namespace)) for name, namespace in due)
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:

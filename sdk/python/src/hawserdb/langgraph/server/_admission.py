@@ -5,21 +5,20 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import dataclass, replace
 
 from starlette.exceptions import HTTPException
 
 from ...aio import AsyncAgent
 from . import _assistants, _threads
+from ._answers import bind, open_questions, used_questions
 from ._assistants import CONFIG
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend
 from ._feed import stream_position
 from ._records import retried
-from ._saver import is_by_id
-from ._state import BREAKPOINT, checkpoint_in, questions, snapshot
-from ._wire import Fields, Json, checked, exact, listed, new_id, pick, timestamp
+from ._state import BREAKPOINT, checkpoint_in, reading
+from ._wire import Fields, Json, checked, exact, listed, new_id, pick
 
 MODES = {"values", "updates", "messages", "messages-tuple", "custom", "tools", "tasks", "checkpoints", "debug", "events"}
 REPEATABLE: Fields = {  # the options that a cron also has
@@ -105,9 +104,16 @@ class Admission:
         run["position"] = await stream_position(self._records, self._thread_id)
         entry = {**pick(run, ("run_id", "position")), "answers": answers}
         if delay := self._options.get("after_seconds"):
-            entry["not_before"] = time.time() + delay
+            entry["not_before"] = self._records.now() + delay
+
+        async def reload() -> None:
+            attempt = self._thread["attempt"]
+            await self._load()
+            if self._thread["attempt"] != attempt and "resume" in run["request"]["command"]:
+                await self._bind_answers(run)  # another run may have answered the question
+
         try:
-            await retried(lambda: self._append(run, entry), self._load)
+            await retried(lambda: self._append(run, entry), reload)
         except HTTPException:
             if self._run_agent.head and not self._may_exist:
                 await self._run_agent.delete()
@@ -127,8 +133,8 @@ class Admission:
             **run,
             "graph_id": assistant["graph_id"],
             "protocol": protocol,
-            "created_at": timestamp(),
-            "updated_at": timestamp(),
+            "created_at": self._records.timestamp(),
+            "updated_at": self._records.timestamp(),
         }
 
     async def _load(self) -> None:
@@ -157,27 +163,14 @@ class Admission:
             # LangGraph lets every run that continues a thread pass the next breakpoint.
             continues = not command.get("goto") if command else request.get("input") is None
             return [BREAKPOINT] if continues and not checkpoint else []
-        state = await snapshot(self._backend, {**thread, "graph_id": run["graph_id"]}, self._caller, checkpoint)
-        ids = list({each.id for each in (state.interrupts if checkpoint else questions(state))})
-        # A node that has failed keeps its answer, so LangGraph would ignore another answer to the same question.
-        used = {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(thread.get("answered", ()))
-        if may_answer:
-            if used.issuperset(ids):
+        async with reading(self._backend, {**thread, "graph_id": run["graph_id"]}, self._caller) as reader:
+            state = await reader.state()
+            ids = list(await open_questions(reader, state))
+        if may_answer and "resume" not in command:
+            if used_questions(thread, state).issuperset(ids):
                 return []
             command["resume"] = request.pop("input")
-        if command["resume"] and is_by_id(command["resume"]):
-            ids = [key for key in ids if key in command["resume"]]
-            if len(ids) < (len(command["resume"]) if request.get("strict_resume") else 1):
-                raise HTTPException(409, "the interrupt is unknown or already has an answer; read the thread's state again")
-        elif len(ids) > 1:
-            raise HTTPException(422, "the thread has several interrupts, so command.resume must map their ids to answers")
-        elif ids:
-            command["resume"] = {ids[0]: command["resume"]}
-        elif thread["open"] or not state.next:
-            raise HTTPException(409, "the thread does not wait for an answer; read its state again")
-        if used.intersection(ids):
-            raise HTTPException(409, "the interrupt has an answer whose run has failed; retry it without input, or send new input")
-        return ids or [BREAKPOINT]
+        return bind(request, thread, state, ids)
 
     async def _append(self, run: Json, entry: Json) -> None:
         thread, others = self._thread, self._thread["open"]

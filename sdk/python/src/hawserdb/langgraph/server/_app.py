@@ -26,17 +26,18 @@ from ...errors import HawserError, Invalid
 from ._auth import SERVER
 from ._backend import Backend
 from ._dispatch import dispatch, dispatch_other, on_error
+from ._exits import catch_exits_of_tasks
 from ._guard import Guard
 from ._local import LocalApp, acting_as
 from ._project import Project
 from ._records import log
 from ._response import json_response
 from ._routes import ROUTES
-from ._startup import check_environment, log_notes
+from ._startup import check_environment, log_notes, record_project
 from ._sweeper import sweep
 from ._tasks import background
 from ._worker import work
-from .compat import connect_local_clients
+from .compat import allow_subgraphs_without_checkpoints, connect_local_clients
 
 FOLDER = "langgraph.hawser"
 THREADS = 500  # for sync nodes and searches; asyncio's default allows only a few runs at a time
@@ -81,6 +82,7 @@ def create_app(
     if not (ttl > 0 and run_timeout > 0):
         raise Invalid("ttl and run_timeout must be above 0 seconds")
     connect_local_clients(local := LocalApp())
+    allow_subgraphs_without_checkpoints()
     project = Project(pathlib.Path(config))
     check_environment()
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
@@ -104,14 +106,16 @@ async def _health(backend: Backend, _: Request) -> Response:
 @contextlib.asynccontextmanager
 async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
     asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(THREADS))
+    catch_exits_of_tasks(asyncio.get_running_loop())
     log_notes(backend.project)
     async with backend.hawser:
         await backend.records.set_retention()
+        await record_project(backend.records, backend.project)
         async with background(_run_until_drained(backend, worker)) as running, _project_lifespan(backend.project) as state:
             backend.started.set()
             backend.needs_worker.set()
             yield state
-            backend.drain()
+            backend.draining.set()
             await running
 
 
@@ -135,6 +139,6 @@ async def _run_until_drained(backend: Backend, worker: bool) -> None:
     except HawserError as error:
         log.error("the worker has stopped: %s", error)
     finally:
-        backend.drain()
+        backend.draining.set()
         backend.drained.set()
         await asyncio.to_thread(backend.store.stop_ttl_sweeper)

@@ -19,7 +19,7 @@ from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
 from ._response import json_response
-from ._wire import IF_EXISTS, PAGE, SORTED, Fields, Json, checked, exact, id_of, new_id, pick, selection, timestamp, unsupported
+from ._wire import IF_EXISTS, PAGE, SORTED, Fields, Json, checked, exact, id_of, new_id, pick, selection, unsupported
 
 POSITIVE = range(1, 2**31)
 CONFIG: Fields = {"configurable": dict, "metadata": dict, "tags": [str], "run_name": str}
@@ -80,7 +80,8 @@ def _with_version(call: Call, assistant: Json, value: Json, allowed: Filter) -> 
     if changed["graph_id"] not in call.backend.project.graphs:
         raise HTTPException(404, f"graph {changed['graph_id']!r} is not in langgraph.json")
     allowed.check_write(changed)
-    return {**changed, "versions": [*history, {**pick(changed, ("assistant_id", "version", *UPDATE)), "created_at": timestamp()}]}
+    version = {**pick(changed, ("assistant_id", "version", *UPDATE)), "created_at": call.records.timestamp()}
+    return {**changed, "versions": [*history, version]}
 
 
 async def create(call: Call) -> Json:
@@ -103,7 +104,7 @@ async def create(call: Call) -> Json:
             if call.options.get("if_exists") != "do_nothing":
                 raise HTTPException(409, f"assistant {key} already exists")
             return await _load(call.backend, call.caller, key)
-        empty = {"assistant_id": key, "created_at": timestamp(), "metadata": {}, "versions": []}
+        empty = {"assistant_id": key, "created_at": call.records.timestamp(), "metadata": {}, "versions": []}
         await call.records.save(agent, assistant := _with_version(call, empty, value, allowed))
         return assistant
 
@@ -154,7 +155,7 @@ async def _scan(call: Call) -> Iterator[Json]:
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
     defaults = (each for each in call.backend.project.assistants.values() if _records.matches(each, allowed, options))
-    found = itertools.chain(call.records.scan("assistants", allowed, options), defaults)
+    found = itertools.chain(await call.records.scan("assistants", allowed, options), defaults)
     return (each for each in found if call.options.get("name", "").casefold() in each["name"].casefold())
 
 

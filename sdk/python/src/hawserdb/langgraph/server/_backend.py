@@ -8,27 +8,28 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any
 
 from langgraph.graph import StateGraph
 from langgraph.pregel import Pregel
-from langgraph.runtime import RunControl
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from ...aio import AsyncHawser
 from ..compat import PRIVATE_PREFIX
 from ._auth import Caller, Filter
+from ._exits import catching_exits
 from ._project import Project, factory_parameters
 from ._records import Records
-from ._saver import ServerSaver, ServerStore
+from ._saver import ServerSaver, ServerStore, cluster_clock
 from ._user import user_for_graphs
 from ._user_store import UserStore
 from ._wire import Json, id_of
 from .compat import has_handlers, server_runtime
 
+GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 # A client cannot set these keys. RemoteGraph forwards those of its own process, so they are dropped instead of refused.
 RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", "thread_tags")
 
@@ -48,7 +49,7 @@ class Backend:
 
     def __init__(self, project: Project, hawser: AsyncHawser, ttl: float, run_timeout: float) -> None:
         self.project, self.hawser, self.ttl, self.run_timeout = project, hawser, ttl, run_timeout
-        self.records = Records(hawser)
+        self.records = Records(hawser, cluster_clock(hawser.sync))
         self.saver = ServerSaver(hawser.sync)
         self.store = ServerStore(hawser.sync, **project.store)
         self.started = asyncio.Event()
@@ -56,9 +57,13 @@ class Backend:
         self.needs_worker = asyncio.Event()
         self._awaited: set[str] = set()  # the threads for which the project's lifespan waits
         self.draining = asyncio.Event()
+        """Set to take no further runs, and to stop each run after the current step of its root graph."""
         self.drained = asyncio.Event()
         """Set when the worker has stopped. The readers of streams then reconnect to another process."""
-        self._controls: set[RunControl] = set()
+        self.grace = GRACE
+        """The seconds after which a draining worker gives up its runs."""
+        self.attempts: set[tuple[str, str, int]] = set()
+        """The thread id, run id and number of each running attempt."""
 
     def await_thread(self, thread_id: str) -> None:
         """Record that a request waits for a thread. Before the start, that request comes from the project's lifespan."""
@@ -70,23 +75,6 @@ class Backend:
         """Report whether a run may begin. Other runs than the lifespan's own may need the resources that it opens."""
         return self.started.is_set() or thread_id in self._awaited
 
-    def drain(self) -> None:
-        """Take no further runs, and stop each run after its current step."""
-        self.draining.set()
-        for control in self._controls:
-            control.request_drain()
-
-    @contextlib.contextmanager
-    def controlling(self, control: RunControl) -> Iterator[None]:
-        """Include a run in :meth:`drain` during a block."""
-        self._controls.add(control)
-        if self.draining.is_set():
-            control.request_drain()
-        try:
-            yield
-        finally:
-            self._controls.remove(control)
-
     @contextlib.asynccontextmanager
     async def graph(self, config: Json, caller: Caller, purpose: str, context: object = None) -> AsyncIterator[Any]:
         """Yield the graph that a config names, with the server's saver and the caller's view of the store."""
@@ -96,6 +84,7 @@ class Backend:
         graph = self.project.graphs[name]
         store = UserStore(self.store, caller) if caller.auth and has_handlers(caller.auth) else self.store
         async with contextlib.AsyncExitStack() as stack:
+            stack.enter_context(catching_exits())
             if not isinstance(graph, Pregel):
                 offered = {"config": config, "runtime": server_runtime(purpose, user, store, context)}
                 graph = graph(**{parameter: offered[kind] for parameter, kind in factory_parameters(graph).items()})

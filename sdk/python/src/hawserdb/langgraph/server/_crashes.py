@@ -15,6 +15,7 @@ import functools
 from collections.abc import AsyncIterator, Iterator
 
 from ...errors import Fenced, HawserError, OutcomeUnknown, OwnershipLost, Unavailable
+from ._backend import Backend
 from ._records import Records, log, retried
 from ._runs import entry_of
 from ._tasks import background
@@ -47,9 +48,8 @@ def crash_message(entry: Json) -> str:
 class Excuses:
     """Saves the excuses of this process as soon as the cluster is available."""
 
-    def __init__(self, records: Records) -> None:
-        self._records = records
-        self._running: set[tuple[str, str, int]] = set()  # thread id, run id and attempt
+    def __init__(self, backend: Backend) -> None:
+        self._records, self._running = backend.records, backend.attempts
         self._unsaved = asyncio.Queue[tuple[str, str, int]](MAX_UNSAVED)
 
     @contextlib.asynccontextmanager
@@ -82,7 +82,7 @@ class Excuses:
     async def _save_all(self) -> None:
         while key := await self._unsaved.get():
             try:
-                await retried(functools.partial(self._save, *key))
+                await retried(functools.partial(save_excuse, self._records, *key))
             except HawserError as error:
                 if error.retry == "never":
                     log.warning("an interrupted attempt of run %s counts as a crash: %s", key[1], error)
@@ -90,8 +90,11 @@ class Excuses:
                     self._excuse(key)
                     await asyncio.sleep(RETRY)
 
-    async def _save(self, thread_id: str, run_id: str, attempt: int) -> None:
-        agent, thread = await self._records.find("threads", thread_id)
-        if thread and not thread.get("is_deleted") and (entry := entry_of(thread, run_id)):
-            entry["excused"] = sorted({*entry.get("excused", ()), attempt})[-MAX_FAILED:]
-            await self._records.save(agent, thread)
+
+async def save_excuse(records: Records, thread_id: str, run_id: str, attempt: int) -> None:
+    """Record that an attempt is no crash. Raise Conflict if another writer interferes."""
+    agent, thread = await records.find("threads", thread_id)
+    entry = entry_of(thread, run_id) if thread and not thread.get("is_deleted") else {}
+    if entry and attempt not in entry.get("excused", ()):
+        entry["excused"] = sorted({*entry.get("excused", ()), attempt})[-MAX_FAILED:]
+        await records.save(agent, thread)

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import datetime
-import time
 import uuid
 import zoneinfo
 from collections.abc import Iterator
@@ -20,7 +19,7 @@ from ._admission import REPEATABLE, Admission
 from ._auth import Caller, Filter
 from ._backend import Backend, Call
 from ._records import log, retried
-from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, seconds_of, selection, timestamp
+from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, seconds_of, selection
 
 OWN: Fields = {"schedule": str, "timezone": str, "end_time": str, "enabled": bool, "on_run_completed": {"delete", "keep"}}
 FIELDS: Fields = {**REPEATABLE, **OWN}
@@ -30,13 +29,13 @@ SEARCH: Fields = {**COUNT, **SORTED, "sort_by": {*KEYS, "end_time"}}
 SHOWN = (*KEYS, *OWN, "payload", "metadata", "user_id")
 
 
-def _next_date(cron: Json) -> str | None:
+def _next_date(cron: Json, now: float) -> str | None:
     """Return the first scheduled time from now on, or None if the cron is disabled or has ended."""
     try:
         zone = zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
     except (KeyError, ValueError, OSError):
         raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
-    date = Cron(cron["schedule"], zone).after(datetime.datetime.now(UTC))
+    date = Cron(cron["schedule"], zone).after(datetime.datetime.fromtimestamp(now, UTC))
     try:
         has_ended = cron["end_time"] and date > datetime.datetime.fromisoformat(cron["end_time"].replace("Z", "+00:00"))
     except (TypeError, ValueError):
@@ -71,7 +70,7 @@ async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed:
         **call.caller.stored(),
     }
     cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))["assistant_id"]
-    cron["next_run_date"] = _next_date(cron)
+    cron["next_run_date"] = _next_date(cron, call.records.now())
     if cron["thread_id"] and cron["on_run_completed"] == "delete":
         raise HTTPException(422, "on_run_completed can delete only the threads of a cron that has no thread of its own")
     allowed.check_write(cron)
@@ -86,7 +85,8 @@ async def create(call: Call) -> Json:
     allowed = await call.authorize(value)
     if thread_id:
         await call.records.get("threads", thread_id, await call.caller.authorize("threads.read", {"thread_id": thread_id}))
-    cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "created_at": timestamp(), "enabled": True}
+    cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "enabled": True}
+    cron["created_at"] = call.records.timestamp()
     return await _save(call, call.records.agent("crons", key), {**cron, "metadata": {}, "payload": {}}, value, allowed)
 
 
@@ -121,7 +121,7 @@ async def _scan(call: Call) -> Iterator[Json]:
     if default := call.backend.project.default_assistant(call.options.get("assistant_id", "")):
         options["assistant_id"] = default["assistant_id"]
     options |= {name: id_of(text, name) for name, text in pick(options, ("assistant_id", "thread_id")).items()}
-    return call.records.scan("crons", await call.authorize(options), plain(options))
+    return await call.records.scan("crons", await call.authorize(options), plain(options))
 
 
 async def search(call: Call) -> list[Json]:
@@ -138,7 +138,7 @@ async def count(call: Call) -> int:
 async def sweep(backend: Backend, cron_id: str) -> float:
     """Start a cron's run if it is due. Return the next time, or 0 for none. A repeated call derives the same run id."""
     agent, cron = await backend.records.find("crons", cron_id)
-    if 0 < _due(cron) <= time.time():
+    if 0 < _due(cron) <= backend.records.now():
         run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
         options = {
             **cron["payload"],
@@ -149,6 +149,6 @@ async def sweep(backend: Backend, cron_id: str) -> float:
             await Admission(backend, Caller.of(backend.project.auth, cron), cron["thread_id"], options, run_id).admit()
         except HTTPException as error:
             log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)
-        cron["next_run_date"] = _next_date(cron)
+        cron["next_run_date"] = _next_date(cron, backend.records.now())
         await backend.records.save(agent, cron)
     return _due(cron)

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import orjson
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
@@ -18,7 +17,7 @@ from ._local import CALLER, acting_as
 from ._records import log
 from ._response import error_response, json_response
 from ._routes import Row
-from ._wire import checked, from_query, unsupported
+from ._wire import checked, decode, from_query, unsupported
 
 STATUSES = ((TooLarge, 413), (Invalid, 422), (NotFound, 404), (VersionGone, 404), (Conflict, 409), (Busy, 409))
 UNSUPPORTED = ("mcp", "a2a", "ui")  # the first segments of paths
@@ -28,7 +27,7 @@ MAX_DEPTH = 100  # of nested JSON
 async def _identify(backend: Backend, request: Request) -> tuple[Caller, object]:
     """Return the caller and the body, which is None if it is not JSON."""
     try:
-        body = orjson.loads(await request.body() or b"{}")
+        body = decode(await request.body() or b"{}")
     except ValueError:
         body = None
     except ClientDisconnect:

@@ -14,7 +14,6 @@ import asyncio
 import bisect
 import contextlib
 import json
-import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -25,6 +24,7 @@ from ._tasks import background, is_set_within
 from ._wire import Json, encode
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
+UNTRACKED = "untracked"  # the mode of the final values that checkpoints omit; only the result of a run shows them
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
@@ -125,7 +125,7 @@ class EventWriter:
         self._has_events.clear()
         if batch and not self._has_failed:
             try:
-                await self._turn.stream({**self._header, "millis": int(1000 * time.time()), "events": batch})
+                await self._turn.stream({**self._header, "millis": int(1000 * self._records.now()), "events": batch})
             except HawserError as error:
                 self._fail(error)
 

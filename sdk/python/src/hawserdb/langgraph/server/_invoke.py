@@ -8,46 +8,60 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import uuid
+from collections.abc import AsyncGenerator
 from typing import Any
 
-from langgraph.runtime import RunControl
+from langgraph.channels import UntrackedValue
 from langgraph.types import Command, Send
 from pydantic import BaseModel
 
 from ._auth import Caller
 from ._backend import Backend, config_for
-from ._events import EventWriter
-from ._local import run_caller
+from ._events import UNTRACKED, Part
 from ._run_parts import PAUSED, run_parts
 from ._saver import CONTINUE
 from ._thread_parts import thread_parts
 from ._wire import Json, listed, pick
 
 
-async def invoke(backend: Backend, run: Json, caller: Caller, events: EventWriter, *, continues: bool) -> bool:
-    """Run the graph, and report whether it may have paused. ``continues`` means that the thread has stored the run's input."""
-    request, control = run["request"], RunControl()
+async def invoke(backend: Backend, run: Json, caller: Caller, *, continues: bool) -> AsyncGenerator[Part]:
+    """Run the graph, and yield its events and ``PAUSED``. ``continues`` means that the thread has stored the run's input."""
+    request = run["request"]
     ids = pick(run, ("thread_id", "run_id", "assistant_id", "graph_id"))
-    config = config_for(request["config"], caller, {**ids, **(CONTINUE if continues else request["checkpoint"])})
+    checkpoint = {} if "resume" in request["command"] else request["checkpoint"]  # release 0.4.0 has admitted both
+    config = config_for(request["config"], caller, {**ids, **(CONTINUE if continues else checkpoint)})
     config["metadata"] = {**config.get("metadata", {}), **run["metadata"], **ids}
     if not continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
-    arguments = {"input": None if continues else _input(request), "config": config, "control": control}
+    arguments = {"input": None if continues else _input(request), "config": config}
     arguments["durability"] = "sync" if request.get("checkpoint_during", True) else "exit"
     arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
-    may_have_paused = arguments["input"] is None or bool(request["command"])
-    run_caller.set(caller)
-    with backend.controlling(control):
-        async with backend.graph(config, caller, "threads.create_run", request["context"] or None) as graph:
-            arguments["context"] = request["context"] or _default_context(graph.context_schema, request["config"])
-            parts = run_parts(graph, arguments, request) if run["protocol"] == "run" else thread_parts(graph, arguments)
-            async with contextlib.aclosing(parts):
-                async for part in parts:
-                    if part is PAUSED:
-                        may_have_paused = True
-                    else:
-                        await events.add(part)
-    return may_have_paused
+    if arguments["input"] is None or request["command"]:
+        yield PAUSED
+    async with backend.graph(config, caller, "threads.create_run", request["context"] or None) as graph:
+        arguments["context"] = request["context"] or _default_context(graph.context_schema, request["config"])
+        async with contextlib.aclosing(_parts(graph, arguments, run)) as parts:
+            async for part in parts:
+                yield part
+
+
+async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]:
+    """Yield the events of a graph, and then the final values that its checkpoints omit."""
+    modes = set(listed(run["request"].get("stream_mode") or "values"))
+    names = [name for name, channel in graph.channels.items() if isinstance(channel, UntrackedValue)]
+    if run["protocol"] == "run":
+        parts = run_parts(graph, arguments, modes | {"values"} if names else modes, run["request"].get("stream_subgraphs", False))
+    else:
+        parts = thread_parts(graph, arguments)
+    untracked: Json = {}
+    async with contextlib.aclosing(parts):
+        async for part in parts:
+            if part.mode == "values" and not part.namespace and isinstance(part.data, dict):
+                untracked |= pick(part.data, names)
+            if part.mode != "values" or "values" in modes:
+                yield part
+    if untracked:
+        yield Part(UNTRACKED, untracked)
 
 
 def _input(request: Json) -> object:

@@ -73,6 +73,8 @@ class Project:
     def __init__(self, file: pathlib.Path) -> None:
         self.folder = file.resolve().parent
         self.graphs: dict[str, Any] = {}
+        self.paths: dict[str, str] = {}
+        """The path of each graph, as the file has it."""
         self.assistants: dict[str, Json] = {}
         """The default assistant of each graph, by the graph's name."""
         try:
@@ -127,7 +129,7 @@ class Project:
             if not callable(graph):
                 raise Invalid(f"{entry['path']} is neither a graph nor a function that returns a graph")
             factory_parameters(graph)
-        self.graphs[name] = graph
+        self.graphs[name], self.paths[name] = graph, entry["path"]
         self.assistants[name] = {
             "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
             "graph_id": name,

@@ -12,13 +12,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime
-import hashlib
 import heapq
 import itertools
 import logging
 import random
 import weakref
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from typing import Any, TypeVar
 
 from starlette.exceptions import HTTPException
@@ -26,12 +25,12 @@ from starlette.exceptions import HTTPException
 from ...aio import AsyncAgent, AsyncHawser
 from ...errors import Conflict, HawserError, NotFound
 from ._auth import ANY, Filter
-from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp
+from ._index import MAX_INDEXED, MAX_KEYS, metadata_tags, outdated_tags, queries_for, string_keys
+from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp_of
 
 T = TypeVar("T")
 PREFIX = "server"
-LISTED, OVERFLOW, DUE = "listed:", "overflow", "due"
-MAX_INDEXED, MAX_TAG = 13, 100  # metadata values with a tag; bytes of a readable tag
+LISTED, DUE, STATELESS, IDLE = "listed:", "due", "stateless", "stateless:idle"  # tags
 MAX_ORDER = 2**53 - 1
 MAX_CONFLICTS = 50
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
@@ -58,27 +57,6 @@ def contains(value: Any, part: Any) -> bool:
     return is_equal(value, part)
 
 
-def _tags(metadata: Json) -> list[str]:
-    texts = (f"{key}={value}" for key, value in metadata.items() if isinstance(value, str))
-    return list(dict.fromkeys(text if _is_readable(text) else hashlib.sha256(text.encode()).hexdigest() for text in texts))
-
-
-def _is_readable(text: str) -> bool:
-    return len(text) <= MAX_TAG and text.isascii() and text.isprintable()
-
-
-def _index(agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
-    """Set the update time of a record, and return its tags and its order."""
-    record["updated_at"] = timestamp()
-    tags = _tags(record["metadata"])
-    tags = tags if len(tags) <= MAX_INDEXED else [OVERFLOW]
-    status = [f"status:{record['status']}"] if "status" in record else []
-    if "cron_id" in record and record["thread_id"]:
-        tags.append(f"thread:{record['thread_id']}")
-    tags = ["stateless"] if record.get("is_stateless") else [LISTED + agent.name.split("/")[1], *status, *tags]
-    return tags, int(1e6 * seconds_of(record["updated_at"]))
-
-
 class LargeEvents(dict[str, tuple[int, str]]):
     """The number and the JSON of an attempt's newest large event, by mode."""
 
@@ -86,10 +64,17 @@ class LargeEvents(dict[str, tuple[int, str]]):
 class Records:
     """The agents below ``server/``. All ids are canonical UUIDs."""
 
-    def __init__(self, hawser: AsyncHawser) -> None:
+    def __init__(self, hawser: AsyncHawser, clock: Callable[[], float]) -> None:
         self.hawser = hawser
+        self.now = clock
+        """Returns the cluster's time in seconds since 1970."""
+        self._filter_keys: list[str] = []
         self.large_events = weakref.WeakValueDictionary[tuple[str, int], LargeEvents]()
         """A cache for readers in the worker's own process, by run id and attempt. An entry lives as long as its writer."""
+
+    def timestamp(self) -> str:
+        """Return the cluster's time as a timestamp."""
+        return timestamp_of(self.now())
 
     def agent(self, *path: str) -> AsyncAgent:
         """Return a new handle."""
@@ -109,7 +94,7 @@ class Records:
 
     async def save(self, agent: AsyncAgent, record: Json, others: dict[AsyncAgent, Json] | None = None, *, due: float = 0) -> None:
         """Save a searchable record atomically with other records. ``due`` sets the time at which the sweeper checks it."""
-        own_tags, own_order = _index(agent, record)
+        own_tags, own_order = await self._index(agent, record)
         states, tags, order = {agent: record, **(others or {})}, {agent: own_tags}, {agent: own_order}
         if due:
             timer, _ = await self.find(DUE, agent.name.removeprefix(PREFIX + "/"))
@@ -121,7 +106,7 @@ class Records:
 
     async def save_and_wake(self, agent: AsyncAgent, thread: Json) -> None:
         """Save a thread, and atomically notify its worker."""
-        tags, order = _index(agent, thread)
+        tags, order = await self._index(agent, thread)
         await agent.save(thread, tags=tags, order=order, send=[(self.agent("work", thread["thread_id"]).name, {})])
 
     async def set_retention(self) -> None:
@@ -141,23 +126,82 @@ class Records:
             with contextlib.suppress(NotFound):
                 await self.hawser.agent(info.name).delete()
 
-    def scan(self, kind: str, allowed: Filter, options: Json) -> Iterator[Json]:
-        """Yield the allowed records with the ``metadata`` and ``status`` of a search, last updated first. This blocks."""
+    async def scan(self, kind: str, allowed: Filter, options: Json) -> Iterator[Json]:
+        """Return the allowed records with the ``metadata`` and ``status`` of a search, last updated first. The iterator blocks."""
+        await self.learn(allowed)
         status = [f"status:{options['status']}"] if "status" in options else []
-        tags = list(dict.fromkeys([*_tags(allowed.equal), *_tags(options.get("metadata", {}))]))[:3]
-        queries = [[*tags, *status], [OVERFLOW, *status]] if tags else [status or [LISTED + kind]]
-        return (record for record in self.tagged(kind, *queries) if matches(record, allowed, options))
+        queries = [[*tags, *status] for tags in queries_for(allowed.equal, options.get("metadata", {}), self._filter_keys)]
+        outdated = outdated_tags(allowed.equal, self._filter_keys) if queries and string_keys(allowed.equal) else []
+        found = self.tagged(kind, *queries or [status or [LISTED + kind]], outdated=outdated)
+        return (record for record in found if matches(record, allowed, options))
 
-    def tagged(self, kind: str, *queries: list[str]) -> Iterator[Json]:
-        """Yield the records that have all tags of any query. This blocks."""
-        hawser, seen = self.hawser.sync, set[str]()
+    def tagged(self, kind: str, *queries: list[str], outdated: Collection[str] = ()) -> Iterator[Json]:
+        """Yield the records that have all tags of any query, and renew the tags of the ``outdated`` ones. This blocks."""
+        hawser, seen, counted = self.hawser.sync, set[str](), 0
         lists = (hawser.agents(f"{PREFIX}/{kind}", tags=tags) for tags in queries)
         for info in heapq.merge(*lists, key=lambda info: -((info.version and info.version.order) or 0)):
-            if len(seen) == MAX_SCAN:
-                raise HTTPException(422, f"the search would read more than {MAX_SCAN} records; filter by a string in metadata")
-            if info.name not in seen and (record := hawser.agent(info.name).load(default=None)):
-                yield record
+            if info.name in seen:
+                continue
             seen.add(info.name)
+            is_outdated = bool(info.version and any(tag in outdated for tag in info.version.tags))
+            counted += not is_outdated  # only one search reads an outdated record of another user
+            if counted > MAX_SCAN:
+                raise HTTPException(422, f"the search would read more than {MAX_SCAN} records; filter by a string in metadata")
+            agent: Any = hawser.agent(info.name)
+            if record := agent.load(default=None):
+                if is_outdated:
+                    with contextlib.suppress(Conflict, NotFound):
+                        agent.save(record, tags=self._tags(info.name, record), order=_order(record))
+                yield record
+
+    def busy_stateless(self) -> Iterator[Json]:
+        """Yield the temporary threads that have an open run. This blocks."""
+        for info in self.hawser.sync.agents(f"{PREFIX}/threads", tags=[STATELESS]):
+            if info.version and IDLE not in info.version.tags:  # release 0.4.0 never sets this tag
+                thread: Any = self.hawser.sync.agent(info.name).load(default=None)
+                if thread and thread["open"]:
+                    yield thread
+
+    async def learn(self, allowed: Filter) -> None:
+        """Add the keys of a filter to the keys that every record has tags for."""
+
+        def with_new_keys() -> list[str]:
+            return list(dict.fromkeys([*self._filter_keys, *string_keys(allowed.equal)]))[:MAX_KEYS]
+
+        async def change() -> None:
+            agent = await self._load_filter_keys()
+            if (keys := with_new_keys()) != self._filter_keys:
+                await agent.save({"filter_keys": keys})
+                self._filter_keys = keys
+
+        if with_new_keys() != self._filter_keys:
+            await retried(change)
+
+    async def _load_filter_keys(self) -> AsyncAgent:
+        agent, index = await self.find("index")
+        self._filter_keys = index.get("filter_keys", [])
+        return agent
+
+    async def _index(self, agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
+        """Set the update time of a record, and return its tags and its order."""
+        if len(string_keys(record["metadata"])) > MAX_INDEXED:
+            await self._load_filter_keys()
+        record["updated_at"] = self.timestamp()
+        return self._tags(agent.name, record), _order(record)
+
+    def _tags(self, name: str, record: Json) -> list[str]:
+        if record.get("is_stateless"):
+            return [STATELESS] if record["open"] else [STATELESS, IDLE]
+        tags = [LISTED + name.split("/")[1], *metadata_tags(record["metadata"], self._filter_keys)]
+        if "status" in record:
+            tags.append(f"status:{record['status']}")
+        if "cron_id" in record and record["thread_id"]:
+            tags.append(f"thread:{record['thread_id']}")
+        return tags
+
+
+def _order(record: Json) -> int:
+    return int(1e6 * seconds_of(record["updated_at"]))
 
 
 def due_order(seconds: float) -> int:

@@ -13,9 +13,9 @@ from langchain_core.messages import BaseMessageChunk, message_chunk_to_message
 
 from ._events import Part
 from ._state import checkpoint_of
-from ._wire import Json, listed
+from ._wire import Json
 
-PAUSED = Part("paused", None)  # reports an interrupt or a breakpoint to the worker, and is not stored
+PAUSED = Part("paused", None)  # reports to the worker that the graph may have paused, and is not stored
 TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients expect
     "tool-started": ("input", "on_tool_start", "input"),
     "tool-output-delta": ("delta", "on_tool_event", "data"),
@@ -24,9 +24,8 @@ TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients 
 }
 
 
-async def run_parts(graph: Any, arguments: Json, request: Json) -> AsyncGenerator[Part]:
+async def run_parts(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
     """Yield the events in the requested modes."""
-    modes, subgraphs = set(listed(request.get("stream_mode") or "values")), request.get("stream_subgraphs", False)
     native = {mode.removesuffix("-tuple") for mode in modes - {"events"}} | {"updates"}
     call, converter = graph.astream_events if "events" in modes else graph.astream, _Converter(modes)
     async with contextlib.aclosing(call(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)) as items:

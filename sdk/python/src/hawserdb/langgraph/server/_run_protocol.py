@@ -16,7 +16,7 @@ from starlette.responses import Response
 from . import _runs, _state
 from ._admission import CREATE, MODES, Admission, Admitted
 from ._backend import Call
-from ._events import END, START, Event
+from ._events import END, START, UNTRACKED, Event
 from ._feed import Feed, final_values, open_seq, with_interrupts
 from ._response import JSON, SSE, OpenResponse, frame, json_response
 from ._wire import Fields, Json, checked, encode, listed
@@ -73,7 +73,7 @@ def _frame(event: Event) -> str:
     if event.mode == END:
         error = json.loads(event.text).get("error")
         return frame("error", json.dumps(error), event.seq) if error else ""
-    if event.mode == START or (event.protocol != "run" and (event.mode != "values" or event.namespace)):
+    if event.mode in (START, UNTRACKED) or (event.protocol != "run" and (event.mode != "values" or event.namespace)):
         return ""
     return frame("|".join((event.mode.removesuffix("-tuple"), *event.namespace)), event.text, event.seq)
 
@@ -89,17 +89,20 @@ async def _run_frames(call: Call, found: Admitted, since: int) -> AsyncGenerator
 
 
 async def _result(call: Call, found: Admitted, *, with_values: bool = True) -> AsyncGenerator[str]:
-    if not (outcome := found.run.get("outcome")):
-        batches = Feed(call, found.thread, found.allowed, lambda _: False).of_run(found.run)
-        ends = [json.loads(event.text) async for batch in batches for event in batch if event.mode == END]
-        outcome = ends[0] if ends else {"error": {"error": "NotFound", "message": "the thread was deleted"}}
+    outcome, untracked = found.run.get("outcome"), {}
+    if not outcome or outcome.get("has_untracked"):
+        batches = Feed(call, found.thread, found.allowed, lambda mode: mode == UNTRACKED).of_run(found.run)
+        last = {event.mode: json.loads(event.text) async for batch in batches for event in batch}
+        outcome = last.get(END, {"error": {"error": "NotFound", "message": "the thread was deleted"}})
+        untracked = last.get(UNTRACKED, {})
     if not with_values:
         yield "null"
     elif "error" in outcome:
         yield json.dumps({"__error__": outcome["error"]})
     else:
         _, thread = await call.records.get("threads", found.run["thread_id"], found.allowed)
-        yield encode(with_interrupts(await final_values(call, thread, outcome), outcome)).decode()
+        values = await final_values(call, thread, outcome)
+        yield encode(with_interrupts({**values, **untracked} if untracked else values, outcome)).decode()
 
 
 async def create(call: Call) -> Response:

@@ -16,8 +16,8 @@ from ...errors import NotFound
 from ._auth import Filter
 from ._backend import Call
 from ._feed import REMOVED
-from ._records import Records, retried
-from ._wire import PAGE, Fields, Json, id_of, pick, selection, timestamp
+from ._records import Records, matches, retried
+from ._wire import PAGE, Fields, Json, id_of, pick, selection
 
 LIST: Fields = {**PAGE, "status": {"pending", "running", "success", "error", "timeout", "interrupted"}, "select": [str]}
 ACTION: Fields = {"action": {"interrupt", "rollback"}}
@@ -86,7 +86,8 @@ async def end(records: Records, agent: AsyncAgent, thread: Json, run_agent: Asyn
     if thread["open"]:
         thread["status"] = "busy"
     ended = {name: value for name, value in run.items() if name not in ("request", "user")}
-    ended.update(status=outcome["status"], outcome=outcome, updated_at=timestamp(), is_deleted=entry.get("cancel") == "rollback")
+    ended.update(status=outcome["status"], outcome=outcome, updated_at=records.timestamp())
+    ended["is_deleted"] = entry.get("cancel") == "rollback"
     await records.save(agent, thread, {run_agent: ended})
     if ended["is_deleted"]:
         with contextlib.suppress(NotFound):
@@ -116,13 +117,21 @@ async def cancel_many(call: Call) -> None:
     if "status" not in options and not ("thread_id" in options and "run_ids" in options):
         raise HTTPException(422, "pass either status, or thread_id and run_ids")
     run_ids = {id_of(text, "run_ids") for text in options.get("run_ids", ())}
-    if "thread_id" in options:
-        ids = [id_of(options["thread_id"], "thread_id")]
-    else:
-        busy = call.records.scan("threads", await call.caller.authorize("threads.search", {"metadata": {}}), {"status": "busy"})
-        ids = await asyncio.to_thread(lambda: [thread["thread_id"] for thread in busy])
-    for thread_id in ids:
+
+    async def cancel_in(thread_id: str) -> None:
         allowed = await call.authorize({"thread_id": thread_id, "action": action, "metadata": {}})
         for entry in reversed((await call.records.get("threads", thread_id, allowed))[1]["open"]):
             if ("run_ids" not in options or entry["run_id"] in run_ids) and options.get("status") in (None, "all", _status(entry)):
                 await cancel(call.records, thread_id, entry["run_id"], allowed, action)
+
+    if "thread_id" in options:
+        await cancel_in(id_of(options["thread_id"], "thread_id"))
+        return
+    visible = await call.caller.authorize("threads.search", {"metadata": {}})
+    busy = itertools.chain(await call.records.scan("threads", visible, {"status": "busy"}), call.records.busy_stateless())
+    for thread_id in await asyncio.to_thread(lambda: [thread["thread_id"] for thread in busy if matches(thread, visible, {})]):
+        try:
+            await cancel_in(thread_id)
+        except HTTPException as error:
+            if error.status_code != 404:  # the thread is deleted by now, or the user may only see it
+                raise

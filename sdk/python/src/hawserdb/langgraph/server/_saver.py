@@ -5,25 +5,95 @@
 
 from __future__ import annotations
 
+import contextvars
 import datetime
+import functools
+import itertools
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import CheckpointTuple
+from langgraph.checkpoint.serde.types import RESUME
 
 from ...agent import Owned
 from .._interrupts import ASKS, SERVED
 from .._request import RESUMED_ID, Request, is_storable
 from .._request import is_by_id as is_by_id
+from .._scope import scope_of
+from ..compat import NULL_TASK, starting_run
 from ..saver import HawserSaver
 from ..store import HawserStore
+from ._delivery import Delivery, Offer
 from ._local import check_run
 from ._wire import Json
+from .compat import drain_only_root, next_interrupt_id
 
 # With this in ``configurable``, the input None continues the stored request: it passes no breakpoint, and reuses no answer.
 CONTINUE = {RESUMED_ID: None}
+
+
+class ServedRun(NamedTuple):
+    """The settings that the saver applies to the graphs of one attempt, because LangGraph has no arguments for them."""
+
+    thread_id: str
+    is_stopping: Callable[[], bool]
+    delivery: Delivery
+
+
+served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None)
+
+
+def _served(config: RunnableConfig) -> ServedRun | None:
+    """Return the current attempt, unless a config belongs to another root graph that a node calls."""
+    run, where = served_run.get(), config["configurable"]
+    return run if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id")) else None
 
 
 class ServerSaver(HawserSaver):
     """A saver whose crashed runs and open questions only the server continues."""
 
     _is_served = True
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        """Return a checkpoint. If a graph starts with this call, prepare its drain and its answers."""
+        saved, run = super().get_tuple(config), _served(config)
+        if not run or not (loop := starting_run()):
+            return saved
+        if not config["configurable"].get("checkpoint_ns"):
+            drain_only_root(loop.ref(), run.is_stopping)
+        scope = scope_of(loop.config)
+        if not saved or (scope and scope.run.has_new_answer):  # the console has answered before the thread was adopted
+            return saved
+        return saved._replace(pending_writes=run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ()))
+
+    def _enqueue_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str) -> Any:
+        if (run := _served(config)) and (scope := scope_of(config)):
+            run.delivery.on_writes(task_id, writes, functools.partial(next_interrupt_id, scope.progress.ref(), task_id))
+        return super()._enqueue_writes(config, writes, task_id, task_path)
+
+    def has_answer_without_id(self, thread_id: str) -> bool:
+        """Report whether a thread's newest checkpoint has stored an answer that names no interrupt."""
+        record = self._logs[self.agent(thread_id).name].read(None)
+        return any((write.task, write.channel) == (NULL_TASK, RESUME) for write in (record.writes if record else ()))
+
+    def unused_offers(self, thread_id: str, offers: Sequence[Offer]) -> Sequence[Offer]:
+        """Return the offers whose answers no task has saved since their checkpoints."""
+
+        def is_used(offer: Offer) -> bool:
+            since = itertools.takewhile(
+                lambda saved: saved.config["configurable"]["checkpoint_id"] >= offer.checkpoint_id,
+                self.list({"configurable": {"thread_id": thread_id}}),
+            )
+            writes = (write for saved in since for write in saved.pending_writes or ())
+            return any(task != NULL_TASK and channel == RESUME and offer.answer in value for task, channel, value in writes)
+
+        return [offer for offer in offers if not is_used(offer)]
+
+    def last_change(self, thread_id: str) -> datetime.datetime:
+        """Return the time of the newest save of a thread or its subgraphs, for :meth:`roll_back`."""
+        times = (info.version.created_at for info in self.hawser.agents(self.agent(thread_id).name) if info.version)
+        return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.timezone.utc))
 
     def adopt(self, own: Owned) -> None:
         """Reserve the open question of another saver's thread for the server."""
@@ -68,3 +138,12 @@ class ServerStore(HawserStore):
 
     def _check_write(self) -> None:
         check_run.get()()
+
+    def _new_clock(self) -> Callable[[], float]:
+        return cluster_clock(self.hawser)
+
+
+def cluster_clock(hawser: Any) -> Callable[[], float]:
+    """Return a function that estimates the cluster's time in seconds since 1970. Each claim corrects the estimate."""
+    clock: Callable[[], float] = hawser._clock
+    return clock

@@ -5,11 +5,14 @@
 
 from __future__ import annotations
 
+import json
 import os
+from typing import Any
 
 from ...errors import Invalid
 from ._project import Project
-from ._records import log
+from ._records import Records, log
+from ._state import OWN_TIMEOUT
 from .compat import has_handlers
 
 ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
@@ -47,3 +50,22 @@ def log_notes(project: Project) -> None:
             log.warning("%s has no effect on Hawser's server: %s", name, advice)
     if project.auth and not has_handlers(project.auth):
         log.warning("all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one")
+
+
+async def record_project(records: Records, project: Project) -> None:
+    """Store the project's graphs in the namespace, and warn if it had other graphs.
+
+    The claim also reports the cluster's time, which a process without a worker would otherwise never learn.
+    """
+    async with records.agent("project").claim(timeout=OWN_TIMEOUT) as own:
+        claimed: Any = own
+        earlier = (await claimed.load(default={})).get("graphs")
+        if earlier == project.paths:
+            return
+        if earlier is not None:
+            log.warning(
+                "the namespace %r was last served with other graphs: %s. If they belong to another project, the two projects "
+                "execute each other's runs; give each project its own HAWSER_NAMESPACE. After a deploy, ignore this warning",
+                *(records.hawser.namespace, json.dumps(earlier)),
+            )
+        await claimed.save({"graphs": project.paths})

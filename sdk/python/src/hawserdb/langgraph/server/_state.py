@@ -5,18 +5,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator
-from typing import Any
+from typing import Any, cast
 
 from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
+from ...aio import AsyncOwned
 from ...errors import HawserError
 from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
 from ._wire import PAGE, Fields, Json, checked, pick, selection
+from .compat import without_validation
 
 CHECKPOINT: Fields = {"thread_id": str, "checkpoint_ns": str, "checkpoint_id": str, "checkpoint_map": dict}
 READ: Fields = {"subgraphs": bool, "select": [str], "checkpoint": dict}
@@ -43,6 +46,49 @@ def _config(backend: Backend, thread: Json, caller: Caller, checkpoint: Json) ->
     return config_for(thread["config"], caller, ids)
 
 
+class Reader:
+    """Reads the states of one thread, also those that the graph's state class or its reducers reject."""
+
+    def __init__(self, graph: Any, config: Json) -> None:
+        self.graph, self._config = graph, config
+        self.thread_id: str = config["configurable"]["thread_id"]
+
+    def config_at(self, checkpoint: Any) -> Json:
+        """Return the thread's config with the checkpoint that another config names."""
+        named = pick(checkpoint["configurable"], ("checkpoint_ns", "checkpoint_id")) if checkpoint else {}
+        return {**self._config, "configurable": {**self._config["configurable"], **named}}
+
+    async def state(self, checkpoint: Any = None, *, subgraphs: bool = False) -> StateSnapshot:
+        """Return a state. Omit its pending writes if a reducer rejects them, as after a run with a malformed message."""
+        config = self.config_at(checkpoint)
+        if state := await try_state(self.graph, config, subgraphs=subgraphs):
+            return state
+        lenient = without_validation(self.graph)
+        if state := await try_state(lenient, config, subgraphs=subgraphs):
+            return state
+        saved = await self.graph.checkpointer.aget_tuple(config)
+        config = self.config_at(saved.config) if saved else config
+        return cast("StateSnapshot", await lenient.aget_state(config, subgraphs=subgraphs))
+
+
+async def try_state(graph: Any, config: Json, *, subgraphs: bool = False) -> StateSnapshot | None:
+    """Return a state, or None if the project's code rejects it."""
+    try:
+        return cast("StateSnapshot", await graph.aget_state(config, subgraphs=subgraphs))
+    except HawserError:
+        raise
+    except Exception:  # validators and reducers raise errors of any type
+        return None
+
+
+@contextlib.asynccontextmanager
+async def reading(backend: Backend, thread: Json, caller: Caller) -> AsyncIterator[Reader]:
+    """Yield a reader for a thread that has a graph."""
+    config = cast("Json", _config(backend, thread, caller, {}))
+    async with backend.graph(config, caller, "threads.read") as graph:
+        yield Reader(graph, config)
+
+
 async def snapshot(
     backend: Backend, thread: Json, caller: Caller, checkpoint: Json | None = None, *, subgraphs: bool = False
 ) -> StateSnapshot:
@@ -50,31 +96,20 @@ async def snapshot(
     state = StateSnapshot({}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ())
     if config := _config(backend, thread, caller, checkpoint or {}):
         async with backend.graph(config, caller, "threads.read") as graph:
-            state = await _state_of(graph, config, subgraphs)
+            state = await Reader(graph, config).state(subgraphs=subgraphs)
     if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
         raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
     return state
 
 
-async def _state_of(graph: Any, config: Json, subgraphs: bool) -> Any:
-    """Return a state. Omit its pending writes if a reducer rejects them, as after a run with a malformed message."""
-    try:
-        return await graph.aget_state(config, subgraphs=subgraphs)
-    except Exception as error:
-        if isinstance(error, HawserError) or not (saved := await graph.checkpointer.aget_tuple(config)):
-            raise
-    configurable = {**config["configurable"], "checkpoint_id": saved.checkpoint["id"]}
-    return await graph.aget_state({**config, "configurable": configurable}, subgraphs=subgraphs)
+def checkpoint_id_of(state: StateSnapshot) -> str:
+    """Return the id of a state's checkpoint, or an empty string."""
+    return str(state.config["configurable"].get("checkpoint_id", ""))
 
 
 def questions(state: StateSnapshot) -> list[Any]:
     """Return the interrupts that wait for an answer. The state at a checkpoint id also lists those of finished tasks."""
     return [each for task in state.tasks if task.result is None for each in task.interrupts]
-
-
-def has_drained_task(state: StateSnapshot) -> bool:
-    """Report whether a task has stopped without an outcome beside a question, as a subgraph does at a drain."""
-    return bool(questions(state)) and any(task.result is None and not (task.interrupts or task.error) for task in state.tasks)
 
 
 def status_of(state: StateSnapshot) -> str:
@@ -125,12 +160,13 @@ async def history(call: Call) -> list[Json]:
     if not (config := _config(call.backend, thread, call.caller, checkpoint_in(options))):
         return []
     async with call.backend.graph(config, call.caller, "threads.read") as graph:
-        states = graph.aget_state_history(config, filter=options.get("metadata"), before=before, limit=options.get("limit", 10))
+        query = {"filter": options.get("metadata"), "before": before, "limit": options.get("limit", 10)}
+        states = without_validation(graph).aget_state_history(config, **query)
         return [pick(view(state), names) async for state in states]
 
 
 @contextlib.asynccontextmanager
-async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIterator[None]:
+async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIterator[AsyncOwned]:
     """Keep workers away from the checkpoints of a thread during a block. Raise 409 if the thread has an open run."""
 
     async def check() -> None:
@@ -138,9 +174,9 @@ async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIt
             raise HTTPException(409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it")
 
     await check()
-    async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT):
+    async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
         await check()
-        yield
+        yield own
 
 
 async def update(call: Call) -> Json:
@@ -155,13 +191,17 @@ async def update(call: Call) -> Json:
         if not current["open"]:
             await call.records.save(agent, {**current, "status": status_of(await snapshot(backend, current, caller))})
 
-    async with own_idle(backend, thread["thread_id"], allowed), backend.graph(config, caller, "threads.update") as graph:
+    async with own_idle(backend, thread["thread_id"], allowed) as own, backend.graph(config, caller, "threads.update") as graph:
+        before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])
         try:
-            saved = checkpoint_of(await graph.aupdate_state(config, options.get("values"), options.get("as_node")))
+            updated = await graph.aupdate_state(config, options.get("values"), options.get("as_node"))
+            await graph.aget_state(Reader(graph, config).config_at(updated))  # validates the input of the next nodes
         except HawserError:
             raise
         except Exception as error:  # reducers raise errors of any type
+            await asyncio.to_thread(backend.saver.roll_back, own.sync, before)
             reason = error if await caller.may_read(thread) else type(error).__name__  # the message can quote the state
             raise HTTPException(422, f"the graph rejects the update: {reason}") from None
         await retried(set_status)
+    saved = checkpoint_of(updated)
     return {"checkpoint": saved, "configurable": saved}

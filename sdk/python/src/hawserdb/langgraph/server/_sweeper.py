@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 from ...errors import Conflict, HawserError
 from . import _crons, _threads
@@ -24,7 +23,7 @@ async def sweep(backend: Backend) -> None:
 
     def due_names() -> list[str]:
         timers = backend.hawser.sync.agents(f"{PREFIX}/{DUE}", tags=[DUE], limit=BATCH)
-        return [each.name for each in timers if each.version and (each.version.order or 0) > due_order(time.time())]
+        return [each.name for each in timers if each.version and (each.version.order or 0) > due_order(backend.records.now())]
 
     await backend.started.wait()
     while True:
@@ -45,9 +44,9 @@ async def _handle(backend: Backend, kind: str, key: str) -> bool:
 
     try:
         agent, timer = await backend.records.find(DUE, kind, key)
-        if not timer or timer["at"] > time.time():
+        if not timer or timer["at"] > backend.records.now():
             return False
-        await set_time(time.time() + RETRY)
+        await set_time(backend.records.now() + RETRY)
         following = await SWEEPS[kind](backend, key)
         await (set_time(following) if following else agent.delete())
     except Conflict:

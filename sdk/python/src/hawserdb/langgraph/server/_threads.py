@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 
 from starlette.exceptions import HTTPException
 
@@ -18,7 +17,7 @@ from ._backend import Backend, Call
 from ._project import STRATEGIES, checked_ttl
 from ._records import log, retried
 from ._state import OWN_TIMEOUT, own_idle, snapshot, status_of
-from ._wire import IF_EXISTS, SORTED, Fields, Json, id_of, new_id, pick, plain, seconds_of, selection, timestamp
+from ._wire import IF_EXISTS, SORTED, Fields, Json, id_of, new_id, pick, plain, seconds_of, selection
 
 UPDATE: Fields = {"metadata": dict, "ttl": dict}
 CREATE: Fields = {**UPDATE, "thread_id": str, "if_exists": IF_EXISTS}
@@ -47,10 +46,10 @@ async def _view(call: Call, thread: Json, *, is_listed: bool = False, is_readabl
     return pick(thread, names)
 
 
-def _due(thread: Json) -> float:
+def _due(thread: Json, now: float) -> float:
     if thread.get("is_deleted"):
-        return time.time() + RECHECK
-    return time.time() + 60 * thread["ttl"]["ttl"] if thread["ttl"] else 0
+        return now + RECHECK
+    return now + 60 * thread["ttl"]["ttl"] if thread["ttl"] else 0
 
 
 def _ids(texts: list[str], name: str) -> list[str]:
@@ -64,10 +63,16 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
     thread_id, records = id_of(options.get("thread_id") or new_id(), "thread_id"), backend.records
     value = {"metadata": {}, "if_exists": "raise", **options, "thread_id": thread_id}
     allowed = await caller.authorize("threads.create", value)
-    thread: Json = {"thread_id": thread_id, "created_at": timestamp(), "metadata": plain(value["metadata"]), "status": "idle"}
+    thread: Json = {
+        "thread_id": thread_id,
+        "created_at": records.timestamp(),
+        "metadata": plain(value["metadata"]),
+        "status": "idle",
+    }
     thread["ttl"] = checked_ttl(value["ttl"]) if value.get("ttl") else backend.project.ttl
     thread |= {"config": {}, "open": [], "ended": [], "attempt": 0, **fields}
     allowed.check_write(thread)
+    await records.learn(allowed)
     has_checkpoints = "thread_id" in options and await backend.saver.aget_tuple({"configurable": {"thread_id": thread_id}})
     if not (has_checkpoints and caller.auth):  # checkpoints without a record have no known owner
         if has_checkpoints:
@@ -90,12 +95,12 @@ async def _save_new(backend: Backend, thread: Json) -> None:
     records = backend.records
     agent, work = records.agent("threads", thread["thread_id"]), records.agent("work", thread["thread_id"])
     try:
-        await records.save(agent, thread, {work: {}}, due=_due(thread))
+        await records.save(agent, thread, {work: {}}, due=_due(thread, records.now()))
     except Fenced:  # an agent stays fenced after its deletion
         if (await records.find("threads", thread["thread_id"]))[1]:
             raise Conflict("the thread exists") from None
         async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
-            await records.save(agent, thread, {own: {}}, due=_due(thread))
+            await records.save(agent, thread, {own: {}}, due=_due(thread, records.now()))
 
 
 async def create(call: Call) -> Json:
@@ -122,7 +127,7 @@ async def update(call: Call) -> Json | None:
         if "ttl" in value:
             thread["ttl"] = checked_ttl(value["ttl"])
         allowed.check_write(thread)
-        await call.records.save(agent, thread, due=_due(thread))
+        await call.records.save(agent, thread, due=_due(thread, call.records.now()))
         return thread
 
     thread = await retried(change)
@@ -138,14 +143,14 @@ async def search(call: Call) -> list[Json]:
         named = [thread for thread in named if _records.matches(thread, allowed, options)]
         found = iter(sorted(named, key=lambda thread: thread["updated_at"], reverse=True))
     else:
-        found = call.records.scan("threads", allowed, options)
+        found = await call.records.scan("threads", allowed, options)
     return [await _view(call, thread, is_listed=True) for thread in await _records.page(found, options)]
 
 
 async def count(call: Call) -> int:
     """Count threads."""
     options = {"metadata": {}, **call.options}
-    return await _records.count(call.records.scan("threads", await call.authorize(options), options))
+    return await _records.count(await call.records.scan("threads", await call.authorize(options), options))
 
 
 async def copy(call: Call) -> Json:
@@ -163,7 +168,7 @@ async def copy(call: Call) -> Json:
                 raise HTTPException(503, "the copy has timed out; repeat the request")
             await call.backend.saver.acopy_thread(source["thread_id"], target)
             own.check()
-            await call.records.save(agent, thread, due=_due(thread))
+            await call.records.save(agent, thread, due=_due(thread, call.records.now()))
     return await _view(call, thread)
 
 
@@ -191,7 +196,7 @@ async def _keep_latest(backend: Backend, thread_id: str, allowed: Filter) -> Non
 async def _delete(backend: Backend, thread_id: str, allowed: Filter) -> None:
     async def mark() -> None:
         agent, thread = await backend.records.get("threads", thread_id, allowed)
-        await backend.records.save(agent, {**thread, "is_deleted": True}, due=time.time() + RECHECK)
+        await backend.records.save(agent, {**thread, "is_deleted": True}, due=backend.records.now() + RECHECK)
 
     await retried(mark)
     await _remove(backend, thread_id)
@@ -218,16 +223,17 @@ async def _remove(backend: Backend, thread_id: str) -> None:
 async def sweep(backend: Backend, thread_id: str) -> float:
     """Apply a thread's time to live, or complete its deletion. Return the time of the next check, or 0 for none."""
     agent, thread = await backend.records.find("threads", thread_id)
+    now = backend.records.now()
     if not thread.get("is_deleted"):
         if not thread.get("ttl"):
             return 0
-        if (expires := seconds_of(thread["updated_at"]) + 60 * float(thread["ttl"]["ttl"])) > time.time():
+        if (expires := seconds_of(thread["updated_at"]) + 60 * float(thread["ttl"]["ttl"])) > now:
             return expires
         if thread["open"]:
-            return _due(thread)
+            return _due(thread, now)
         if thread["ttl"]["strategy"] == "keep_latest":
             await _keep_latest(backend, thread_id, ANY)
-            return max(_due(thread), time.time() + RECHECK)
+            return max(_due(thread, now), now + RECHECK)
         await backend.records.save(agent, {**thread, "is_deleted": True})
     await _remove(backend, thread_id)
     return 0

@@ -6,12 +6,16 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import json
+import logging
 import pathlib
+import re
 import uuid
 from collections import deque
 from collections.abc import Collection, Mapping, Sequence
@@ -20,7 +24,7 @@ from typing import Any
 import orjson
 from langchain_core.messages import AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage
 from langgraph.types import Interrupt, Send
-from pydantic import BaseModel
+from pydantic import BaseModel, SecretBytes, SecretStr, TypeAdapter
 from starlette.exceptions import HTTPException
 
 Json = dict[str, Any]
@@ -30,8 +34,11 @@ Fields = Mapping[str, Any]
 MAX_SCAN = 10_000  # records that one search reads
 PAGE: Fields = {"limit": range(1, 1001), "offset": range(MAX_SCAN)}
 SORTED: Fields = {**PAGE, "sort_order": {"asc", "desc"}, "select": [str]}
+OPTIONS = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASSTHROUGH_DATACLASS
 IF_EXISTS = {"raise", "do_nothing"}
 MESSAGES = {AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage}  # these classes have no custom serializers
+LONG_NUMBER = re.compile(rb"\d{19}")
+MAX_TYPES = 1000  # classes whose JSON form is cached
 TYPES = {str: "a string", dict: "an object", list: "a list", bool: "true or false", int: "an integer", float: "a number"}
 
 
@@ -103,9 +110,9 @@ def new_id() -> str:
     return str(uuid.uuid4())
 
 
-def timestamp() -> str:
-    """Return the current time, in a form that sorts as text."""
-    return datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="microseconds")
+def timestamp_of(seconds: float) -> str:
+    """Convert seconds since 1970 to a timestamp that sorts as text."""
+    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(timespec="microseconds")
 
 
 def seconds_of(text: str) -> float:
@@ -140,13 +147,19 @@ def pick(record: Mapping[str, Any], names: Collection[str]) -> Json:
     return {name: record[name] for name in names if name in record}
 
 
+def decode(text: bytes) -> Any:
+    """Decode JSON, or raise ValueError. orjson is strict and fast, but converts integers beyond 64 bits to floats."""
+    value = orjson.loads(text)
+    return json.loads(text) if LONG_NUMBER.search(text) else value
+
+
 def encode(value: object) -> bytes:
-    """Encode a graph's value as one line of JSON. An object without a JSON form becomes null."""
-    options = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASSTHROUGH_DATACLASS
+    """Encode a graph's value as one line of JSON. An object without a JSON form becomes null, with a warning in the log."""
     try:
-        return orjson.dumps(value, _convert, options)
+        return orjson.dumps(value, _convert, OPTIONS)
     except TypeError:  # orjson rejects lone surrogates and very large integers
-        return json.dumps(value, default=_convert, skipkeys=True, ensure_ascii=False).encode(errors="replace")
+        finite = json.loads(json.dumps(value, default=_convert, skipkeys=True), parse_constant=lambda _: None)
+        return json.dumps(finite, ensure_ascii=False).encode(errors="replace")
 
 
 def plain(value: object) -> Any:
@@ -169,13 +182,40 @@ def _convert(value: Any) -> object:
     try:
         return _json_form(value)
     except TypeError:
+        _warn_once(f"{type(value).__module__}.{type(value).__qualname__}")
         return None
+
+
+@functools.lru_cache(MAX_TYPES)
+def _warn_once(name: str) -> None:
+    if not name.startswith("hawserdb."):  # the server hides its own objects
+        logging.getLogger("hawserdb").warning("values of the class %s have no JSON form, so clients receive null", name)
+
+
+@functools.lru_cache(MAX_TYPES)
+def _adapter(kind: Any) -> TypeAdapter[Any] | None:
+    """Return Pydantic's converter for a class, such as a URL or an IP address, or None."""
+    try:
+        return TypeAdapter(kind)
+    except Exception:  # a class can define its own schema
+        return None
+
+
+def _model_fields(model: BaseModel) -> object:
+    """Return the fields of a model. If a field has no JSON form of its own, the model's serializers may provide one."""
+    fields = model.model_dump()
+    try:
+        orjson.dumps(fields, _json_form, OPTIONS)
+    except TypeError:
+        with contextlib.suppress(Exception):
+            return model.model_dump(mode="json")
+    return fields
 
 
 def _json_form(value: Any) -> object:
     """Convert an object that JSON lacks, or raise TypeError."""
     if isinstance(value, BaseModel):  # model_dump is slow, and each "values" event contains all messages
-        return {**vars(value), **(value.model_extra or {})} if type(value) in MESSAGES else value.model_dump()
+        return {**vars(value), **(value.model_extra or {})} if type(value) in MESSAGES else _model_fields(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Interrupt):
@@ -197,4 +237,9 @@ def _json_form(value: Any) -> object:
         return str(value)
     if isinstance(value, enum.Enum):
         return value.value
+    if type(value).__module__ == "numpy" and hasattr(value, "tolist"):
+        return value.tolist()
+    if not isinstance(value, (SecretStr, SecretBytes)) and (adapter := _adapter(type(value))):  # all secrets have one form
+        with contextlib.suppress(Exception):
+            return adapter.dump_python(value, mode="json", warnings="error")
     raise TypeError(f"{type(value).__name__} has no JSON form")

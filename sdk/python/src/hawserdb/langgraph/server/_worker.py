@@ -11,51 +11,38 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
-
-from langgraph.errors import GraphDrained
+import functools
 
 from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
-from ...errors import Fenced, HawserError, OwnershipLost
 from . import _runs
 from ._auth import Caller
 from ._backend import Backend
 from ._crashes import MAX_CRASHES, Excuses, count_crashes, count_failure, crash_message
 from ._events import END, START, EventWriter, Part
-from ._invoke import invoke
+from ._execution import Execution, Result, failure, failure_of
 from ._local import check_run
 from ._records import PREFIX, log, retried
-from ._state import BREAKPOINT, OWN_TIMEOUT, has_drained_task, questions, snapshot, status_of
+from ._state import BREAKPOINT, OWN_TIMEOUT, questions, snapshot, status_of
 from ._tasks import background
 from ._wire import Json, pick, plain
 
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
 MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answered
-MAX_MESSAGE = 4000  # characters of an error
-GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
 LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is starting, or is busy with a last attempt
 
 
 async def work(backend: Backend) -> None:
     """Execute runs until the process has drained."""
-    excuses, last_attempt = Excuses(backend.records), asyncio.Lock()
+    excuses, last_attempt = Excuses(backend), asyncio.Lock()
 
     async def step(turn: AsyncServeTurn[Json]) -> None:
         await Attempt(backend, turn, excuses).make(last_attempt)
 
     async with excuses.saving(backend.draining):
         await backend.hawser.serve(
-            f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=GRACE
+            f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=backend.grace
         )
-
-
-def _delay(entry: Json) -> float:
-    return 0 if "attempt" in entry or "cancel" in entry else max(float(entry.get("not_before", 0)) - time.time(), 0)
-
-
-def _failure(kind: str, message: str, status: str = "error") -> Json:
-    return {"status": status, "error": plain({"error": kind, "message": message[:MAX_MESSAGE]})}
 
 
 class Attempt:
@@ -72,7 +59,6 @@ class Attempt:
         self._backend, self._records, self._turn, self._excuses = backend, backend.records, turn, excuses
         self._thread_id = turn.agent.name.rpartition("/")[2]
         self._continues = False  # whether an earlier attempt has stored the run's input
-        self._is_idle = False  # whether the graph is known to have no work left
         self._has_returned = False  # whether the call of the graph has returned
 
     @property
@@ -87,8 +73,8 @@ class Attempt:
         """
         await self._turn.receive()
         await self._load()
-        entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, _delay(entry)), default=None)
-        if entry and not _delay(entry) and not self._backend.draining.is_set():
+        entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, self._delay(entry)), default=None)
+        if entry and not self._delay(entry) and not self._backend.draining.is_set():
             self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
             self._caller = Caller.of(self._backend.project.auth, self._run)
             is_last = await self._is_last(entry)
@@ -103,9 +89,13 @@ class Attempt:
                     with self._excuses.watching(self._thread_id, self._entry):
                         await self._execute()
         if self._thread["open"]:
-            self._turn.sleep_for(max(min(map(_delay, self._thread["open"])), WATCH_DELAY * self._backend.draining.is_set()))
+            self._turn.sleep_for(max(min(map(self._delay, self._thread["open"])), WATCH_DELAY * self._backend.draining.is_set()))
         else:
             self._turn.sleep_until(None)
+
+    def _delay(self, entry: Json) -> float:
+        """Return the seconds until a run is due."""
+        return 0 if "attempt" in entry or "cancel" in entry else max(float(entry.get("not_before", 0)) - self._records.now(), 0)
 
     async def _load(self) -> None:
         self._agent, thread = await self._records.find("threads", self._thread_id)
@@ -153,38 +143,40 @@ class Attempt:
             if result and (outcome := await retried(lambda: self._end(result), self._load)):
                 await events.add(Part(END, outcome))
 
-    async def _call_graph(self, events: EventWriter) -> Json | None:
-        """Return the run's status and error, or None if another process must continue the run."""
+    async def _call_graph(self, events: EventWriter) -> Result | None:
+        """Return the end of the run, or None if another process must continue the run."""
         if "cancel" in self._entry:
-            return {"status": "interrupted"}
+            return Result({"status": "interrupted"})
         if message := crash_message(self._entry):
-            return _failure("RunCrashed", message)
+            return Result(failure("RunCrashed", message))
         check_run.set(lambda: None if self._has_returned else self._check())  # a graph may leave tasks that update its memory
-        timeout = self._backend.run_timeout
-        async with (
-            background(invoke(self._backend, self._run, self._caller, events, continues=self._continues)) as graph,
-            background(self._await_cancellation()) as cancellation,
-        ):
+        timeout, entry = self._backend.run_timeout, self._entry
+        roll_back = functools.partial(self._roll_back, entry["version"])
+        execution = Execution(
+            self._backend, self._thread, self._run, self._caller, events, entry, self._continues, self._note, roll_back
+        )
+        async with background(execution.result()) as graph, background(self._await_cancellation()) as cancellation:
             done, _ = await asyncio.wait([graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
         if not done:
-            return _failure("TimeoutError", f"the run has exceeded the server's --run-timeout of {timeout:g} s", "timeout")
+            return Result(failure("TimeoutError", f"the run has exceeded the server's --run-timeout of {timeout:g} s", "timeout"))
         if graph not in done:
             cancellation.result()
-            return {"status": "interrupted"}
-        try:
-            self._is_idle = not graph.result()
-            may_be_drained = not self._is_idle and self._backend.draining.is_set()  # LangGraph reports a question instead
-            if may_be_drained and has_drained_task(await snapshot(self._backend, self._thread, self._caller)):
-                return None
-            self._has_returned = True
-        except GraphDrained:
-            return None
-        except (Exception, asyncio.CancelledError) as error:
-            if isinstance(error, (Fenced, OwnershipLost)) or (isinstance(error, HawserError) and error.retry != "never"):
-                raise
-            log.exception("run %s of thread %s has failed", self._run["run_id"], self._thread_id)
-            return _failure(type(error).__name__, str(error))
-        return {"status": "success"}
+            return Result({"status": "interrupted"})
+        result = graph.result()
+        self._has_returned = result is not None and "error" not in result.outcome
+        return result
+
+    async def _note(self, fields: Json) -> None:
+        """Add fields to the run's entry. This uses its own handle, because another task reloads the thread."""
+
+        async def change() -> None:
+            agent, thread = await self._records.find("threads", self._thread_id)
+            self._check()
+            if thread and not thread.get("is_deleted") and (entry := _runs.entry_of(thread, self._run["run_id"])):
+                entry.update(fields)
+                await self._records.save(agent, thread)
+
+        await retried(change)
 
     async def _await_cancellation(self) -> None:
         await asyncio.sleep(WATCH_DELAY)
@@ -192,21 +184,22 @@ class Attempt:
             await self._turn.agent.receive()  # a later step consumes the message
             await self._load()
 
-    async def _end(self, result: Json) -> Json | None:
+    async def _end(self, result: Result) -> Json | None:
         """Save and return the run's outcome, unless its thread is deleted."""
         if not (entry := self._entry):
             return None
         self._check()
         if entry.get("cancel") == "rollback":
-            await self._roll_back(entry)
-            result, self._is_idle = {"status": "interrupted"}, False
-        thread, outcome = self._thread, {**result, "attempt": entry["attempt"]}
-        thread["status"] = "error" if "error" in result else "idle"
-        if "error" not in result and not self._is_idle:
+            result = Result({"status": "interrupted"})
+            if not await self._roll_back(entry["version"]):
+                entry["cancel"] = "interrupt"
+        thread, outcome = self._thread, {**result.outcome, "attempt": entry["attempt"]}
+        thread["status"] = "error" if "error" in outcome else "idle"
+        if result.keeps_questions or not ("error" in outcome or result.is_idle):
             await self._inspect(outcome)
-        if result["status"] == "success":
+        if result.outcome["status"] == "success":
             thread.pop("answered", None)
-        elif entry.get("cancel") != "rollback":
+        elif entry.get("cancel") != "rollback" and not result.keeps_questions:
             thread["answered"] = [*thread.get("answered", ()), *entry["answers"]][-MAX_ANSWERED:]
         outcome["checkpoint_id"] = self._backend.saver.newest(self._thread_id)
         thread["ended"] = [*thread["ended"], pick(entry, ("run_id", "position", "first_attempt", "attempt"))][-MAX_ENDED:]
@@ -219,22 +212,21 @@ class Attempt:
         try:
             state = await snapshot(self._backend, self._thread, self._caller)
         except Exception as error:  # a graph factory that keeps failing must not keep the run open
-            if isinstance(error, HawserError) and error.retry != "never":
-                raise
+            outcome.update(failure_of(error))
             log.exception("cannot read the state of thread %s", self._thread_id)
-            outcome.update(_failure(type(error).__name__, str(error)))
             self._thread["status"] = "error"
             return
         if outcome["status"] == "success":
             outcome.update(is_paused=status_of(state) == "interrupted", interrupts=plain(questions(state)))
-        if outcome.get("is_paused") or questions(state):
+        is_at_breakpoint = "error" in outcome and state.next and not any(task.error for task in state.tasks)
+        if outcome.get("is_paused") or questions(state) or is_at_breakpoint:
             self._thread["status"] = "interrupted"
 
-    async def _roll_back(self, entry: Json) -> None:
-        """Restore the checkpoints as of the save with which the run's first attempt began."""
+    async def _roll_back(self, number: int) -> bool:
+        """Restore the checkpoints as of the version of the thread's record with which the run began, if that version exists."""
         async for version in self._agent.versions():
-            if version.number == entry["version"]:
+            if version.number == number:
                 await asyncio.to_thread(self._backend.saver.roll_back, self._own.sync, version.created_at)
-                return
-        entry["cancel"] = "interrupt"
-        log.warning("run %s is only interrupted, because its thread's record has lost the version of its start", entry["run_id"])
+                return True
+        log.warning("cannot roll back run %s, because its thread's record has lost the version of its start", self._run["run_id"])
+        return False

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import os
 import types
+import weakref
+from collections.abc import Callable, Generator, Mapping
 from typing import Any
 
 from ..._adapters.compat import LANGCHAIN_CORE
@@ -17,10 +19,23 @@ SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
 LANGGRAPH.refuse_newer()
 
-with LANGGRAPH.checked({}):
+_LOOP, _NODE = "langgraph.pregel._loop.PregelLoop", "langgraph.pregel._read.PregelNode"
+_LANGGRAPH_PARTS = {
+    **{f"{_LOOP}.{name}": "" for name in ("channels", "tasks", "tick.control")},
+    **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
+    "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
+    "langgraph.types._interrupt_id": "ns answered",
+}
+
+with LANGGRAPH.checked(_LANGGRAPH_PARTS):
+    from langgraph.channels import UntrackedValue
+    from langgraph.pregel import Pregel
+    from langgraph.pregel._loop import PregelLoop
+    from langgraph.runtime import RunControl
     from langgraph.store.base import BaseStore
     from langgraph.stream import StreamChannel as StreamChannel
     from langgraph.stream import StreamTransformer as StreamTransformer
+    from langgraph.types import _interrupt_id
 
 with LANGCHAIN_CORE.checked({}):
     from langchain_core.language_models._compat_bridge import message_to_events as message_to_events
@@ -76,3 +91,76 @@ def server_runtime(purpose: Any, user: Any, store: BaseStore, context: Any) -> o
     if purpose == "threads.create_run":
         return _ExecutionRuntime(access_context=purpose, user=user, store=store, context=context)
     return _ReadRuntime(access_context=purpose, user=user, store=store)
+
+
+class _RootControl(RunControl):
+    """Drains one graph, unless a new process would lack one of its values."""
+
+    def __init__(self, loop: Any, is_stopping: Callable[[], bool]) -> None:
+        super().__init__()
+        self.loop, self.shared, self.is_stopping = weakref.proxy(loop), loop.control, is_stopping
+
+    @property
+    def drain_requested(self) -> bool:
+        """Whether the graph must stop before its next step."""
+        if self.shared and self.shared.drain_requested:  # a node has asked for it
+            return True
+        untracked = (channel for channel in self.loop.channels.values() if isinstance(channel, UntrackedValue))
+        return self.is_stopping() and not any(channel.is_available() for channel in untracked)
+
+
+def drain_only_root(loop: Any, is_stopping: Callable[[], bool]) -> None:
+    """Give a root graph its own control. Subgraphs inherit the run's control, and raise their drain in the calling node."""
+    loop.control = _RootControl(loop, is_stopping)
+
+
+def next_interrupt_id(loop: Any, task_id: str, answers: int) -> str | None:
+    """Return the id of the question that a running task asks after a number of answers, or None for an unknown task."""
+    task = getattr(loop, "tasks", {}).get(task_id)
+    return _interrupt_id(task.config["configurable"]["checkpoint_ns"], answers) if task else None
+
+
+def without_validation(graph: Any) -> Any:
+    """Return a copy of a graph for reading states. LangGraph otherwise validates the input of the next nodes at each read."""
+    if not isinstance(graph, Pregel):
+        return graph
+    nodes = {
+        name: node.copy({"mapper": None, "subgraphs": [without_validation(each) for each in node.subgraphs]})
+        for name, node in graph.nodes.items()
+    }
+    return graph.copy({"nodes": nodes})
+
+
+def validate_input(graph: Any, name: str, values: Mapping[str, Any]) -> None:
+    """Raise the error that a node's state class has for the values of a graph."""
+    node = graph.nodes.get(name)
+    if node and node.mapper:
+        managed = {key: 1 for key in node.channels if isinstance(graph.channels.get(key), type)}  # such as RemainingSteps
+        node.mapper({**managed, **{key: values[key] for key in node.channels if key in values}})
+
+
+def subgraph_of(graph: Any, name: str) -> tuple[Any, bool]:
+    """Return the local subgraph of a node or None, and whether that subgraph is the node itself."""
+    node = graph.nodes.get(name)
+    subgraph = next((each for each in node.subgraphs[:1] if isinstance(each, Pregel)), None) if node else None
+    return subgraph, subgraph is not None and subgraph is node.bound
+
+
+class _NoSave:
+    """Stands for the save of a graph without a checkpointer, for which LangGraph waits with ``durability="sync"``."""
+
+    def __get__(self, loop: Any, _: object = None) -> _NoSave:
+        if loop is None or loop.checkpointer is not None:
+            raise AttributeError("_put_checkpoint_fut")
+        return self
+
+    def __await__(self) -> Generator[Any, None, None]:
+        yield from ()
+
+    def result(self) -> None:
+        """Return at once."""
+
+
+def allow_subgraphs_without_checkpoints() -> None:
+    """Let a subgraph with ``checkpointer=False`` inherit ``durability="sync"``, with which LangGraph 1.3 fails."""
+    PregelLoop._put_checkpoint_fut = _NoSave()  # type: ignore[assignment]

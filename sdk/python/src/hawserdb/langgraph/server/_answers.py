@@ -1,0 +1,131 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Decides which question an answer belongs to. Only the questions of a thread's newest state can be answered."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+from langgraph.types import PregelTask, StateSnapshot
+from starlette.exceptions import HTTPException
+
+from ._delivery import Delivery, Offer
+from ._saver import is_by_id
+from ._state import BREAKPOINT, Reader, checkpoint_id_of, questions
+from ._wire import Json
+from .compat import subgraph_of
+
+MAX_EDITS = 100  # consecutive edits of a subgraph's state through which an answer still arrives
+
+
+class UnusedAnswer(Exception):
+    """No question has received the answer of a run."""
+
+
+def answers_by_id(command: Json) -> Json:
+    """Return the answers of a command that names interrupts, or an empty dict."""
+    return command["resume"] if is_by_id(command.get("resume")) else {}
+
+
+def _ids(state: StateSnapshot) -> list[str]:
+    return [each.id for each in questions(state)]
+
+
+async def _moved_subgraph(reader: Reader, graph: Any, state: StateSnapshot, question: str) -> StateSnapshot | None:
+    """Return the state of a subgraph that has been edited or has continued, although its parent still shows its question."""
+    task = _task_with(state, question)
+    subgraph = subgraph_of(graph, task.name)[0] if task else None
+    if not task or not subgraph:
+        return None
+    inner = await reader.state(task.state)
+    if question in _ids(inner):
+        return await _moved_subgraph(reader, subgraph, inner, question)
+    is_this_call = checkpoint_id_of(state) in (inner.metadata or {}).get("parents", {}).values()
+    has_stopped = bool(inner.next) and not any(each.error or each.interrupts for each in inner.tasks)
+    return inner if is_this_call and (_is_edit(inner) or has_stopped) else None
+
+
+def _task_with(state: StateSnapshot, question: str) -> PregelTask | None:
+    return next((task for task in state.tasks if any(each.id == question for each in task.interrupts)), None)
+
+
+def _is_edit(state: StateSnapshot) -> bool:
+    return (state.metadata or {}).get("source") == "update"
+
+
+async def _task_before_edits(reader: Reader, state: StateSnapshot, question: str) -> PregelTask | None:
+    """Return the task that had asked a question when the edits of a state began."""
+    for _ in range(MAX_EDITS):
+        if not _is_edit(state) or not state.parent_config:
+            break
+        state = await reader.state(state.parent_config)
+        if task := _task_with(state, question):
+            return task
+    return None
+
+
+async def open_questions(reader: Reader, state: StateSnapshot) -> dict[str, list[Offer] | None]:
+    """Return the ids of the open questions in the newest state.
+
+    The value is None if LangGraph delivers an answer by that id. An edit of a subgraph gives the asking task a new id.
+    The value then has an offer without an answer for that task, or is empty if the edit has removed the task.
+    """
+    found: dict[str, list[Offer] | None] = {}
+    for question in _ids(state):
+        if not (inner := await _moved_subgraph(reader, reader.graph, state, question)):
+            found[question] = None
+        elif asker := await _task_before_edits(reader, inner, question):
+            tasks = [task for task in inner.tasks if task.path == asker.path]
+            found[question] = [Offer(checkpoint_id_of(inner), None, task.id, len(inner.tasks) > 1) for task in tasks]
+        elif not inner.next:  # the node has asked after its subgraph had ended
+            found[question] = None
+    return found
+
+
+def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> list[str]:
+    """Address the answer of a request to the open questions in ``ids``, and return the ids of the answered questions."""
+    command, named = request["command"], request["checkpoint"].get("checkpoint_id")
+    if given := answers_by_id(command):
+        ids = [key for key in ids if key in given]
+        if len(ids) < (len(given) if request.get("strict_resume") else 1):
+            raise HTTPException(409, "the interrupt is unknown or already has an answer; read the thread's state again")
+        command["resume"] = {key: given[key] for key in ids}  # LangGraph would give a node's first answer to its next question
+    elif named and named != checkpoint_id_of(state):
+        raise HTTPException(409, "the answer is for an earlier checkpoint; to be asked again, run from there without input")
+    elif len(ids) > 1:
+        raise HTTPException(422, "the thread has several interrupts, so command.resume must map their ids to answers")
+    elif ids:
+        command["resume"] = {ids[0]: command["resume"]}
+    elif thread["status"] != "interrupted" or not state.next or set(_ids(state)).intersection(thread.get("answered", ())):
+        raise HTTPException(409, "the thread does not wait for an answer; read its state again")
+    if used_questions(thread, state).intersection(ids):
+        raise HTTPException(409, "the interrupt has an answer whose run has failed; retry it without input, or send new input")
+    request["checkpoint"] = {}
+    return ids or [BREAKPOINT]
+
+
+def used_questions(thread: Json, state: StateSnapshot) -> set[str]:
+    """Return the questions whose nodes have failed after an answer. LangGraph keeps that answer, and would ignore another."""
+    return {each.id for task in state.tasks if task.error for each in task.interrupts}.intersection(thread.get("answered", ()))
+
+
+async def plan_delivery(reader: Reader, command: Json, *, continues: bool) -> Delivery:
+    """Return the delivery of a run's answers. Raise UnusedAnswer if their questions have closed while the run was waiting."""
+    state, by_id = await reader.state(), answers_by_id(command)
+    found = await open_questions(reader, state)
+    # Otherwise an earlier attempt may have delivered the answers, or an offer delivers them.
+    delivery = Delivery(by_id, awaited=set() if continues else {key for key in by_id if found.get(key) is None})
+    is_awaited = by_id.keys() <= found.keys() if by_id else bool(state.next) and not found
+    if not continues and not is_awaited:
+        raise UnusedAnswer("the question was closed before the run began; read the thread's state again")
+    for question, answer in by_id.items():
+        delivery.is_unused |= found.get(question) == []
+        delivery.offers += [offer._replace(answer=answer) for offer in found.get(question) or ()]
+    if continues:
+        saver: Any = reader.graph.checkpointer
+        if not by_id and await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id):
+            delivery.offers.append(Offer(checkpoint_id_of(state), command["resume"]))
+        delivery.offers = list(await asyncio.to_thread(saver.unused_offers, reader.thread_id, delivery.offers))
+    return delivery
