@@ -82,7 +82,7 @@ export class ApprovedCalls {
   async begun(): Promise<BegunCall[]> {
     const found: BegunCall[] = [];
     for (const { call, effect } of approvedCalls(this.#turn.state)) {
-      const status = await effectStatus(this.#turn, effect);
+      const status = await effectStatus(this.#turn.agent, effect);
       if (status !== "not begun") found.push({ toolCallId: call.toolCallId, status });
     }
     return found;

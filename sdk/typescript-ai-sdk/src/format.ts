@@ -64,6 +64,12 @@ export const labelNames = {
   question: "hawser.asks",
 } as const;
 
+/**
+ * Returns the id of the effect with which a worker reports that it cannot save the version after `head`. A namespace at
+ * its quota refuses versions and chunks, but its journals still have space.
+ */
+export const noSpaceId = (head: number): string => `no space after version ${head}`;
+
 /** Reports whether a chunk is the last one of a request. */
 export const isEnd = ({ type }: UIMessageChunk): boolean => type === "finish" || type === "error";
 

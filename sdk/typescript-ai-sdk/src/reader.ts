@@ -5,8 +5,18 @@
 
 import { createUIMessageStreamResponse, type UIMessageChunk } from "ai";
 import { type Agent, HawserError, hasCode, type StreamEvent, type Version } from "hawserdb";
-import { sleep } from "hawserdb/adapter";
-import { answerId, type Input, labelNames, newestRequest, type Piece, plain, type State, type Ticket } from "./format.js";
+import { effectStatus, sleep } from "hawserdb/adapter";
+import {
+  answerId,
+  type Input,
+  labelNames,
+  newestRequest,
+  noSpaceId,
+  type Piece,
+  plain,
+  type State,
+  type Ticket,
+} from "./format.js";
 import { Page } from "./page.js";
 
 const pollInterval = 1000; // ms without output after which a reader checks the chat's versions
@@ -130,7 +140,7 @@ class Reader {
     return [...missed, ...this.#page.add(chunk)];
   }
 
-  /** Returns the saved chunks that the stream has not delivered, or the notice that the chat waits for an operator. */
+  /** Returns the saved chunks that the stream has not delivered, or else the reason why the chat cannot continue. */
   async #poll(): Promise<UIMessageChunk[]> {
     const { version: head } = await this.#agent.show();
     if (!head) return [];
@@ -139,6 +149,8 @@ class Reader {
       const missed = await this.#catchUp(labels[labelNames.request] === this.#request.id ? head : await this.#newestVersion());
       this.#polled = head.version;
       if (missed.length > 0) return missed;
+    } else if ((await effectStatus(this.#agent, noSpaceId(head.version))) !== "not begun") {
+      return this.#fail("the chat cannot be saved, and continues when there is space again; reload it later");
     }
     return this.#page.notify(labelNames.unknown in labels ? labels[labelNames.question] : undefined);
   }

@@ -11,7 +11,11 @@ import { type Transcript, Unsavable } from "./transcript.js";
 /** Opens or refuses the next request, and reports whether it has opened one. */
 export async function accept(turn: ServeTurn<State>, transcript: Transcript, log: (message: string) => void): Promise<boolean> {
   const command = (await turn.receive())?.json<Command>();
-  if (!command || command.type === "stop") return false;
+  if (!command) return false;
+  if (command.type === "stop") {
+    await transcript.commit(); // a failure of the save after the step would not reach the pages of later requests
+    return false;
+  }
   let errorText = refusal(turn.state, command);
   try {
     if (!errorText) await open(transcript, command);

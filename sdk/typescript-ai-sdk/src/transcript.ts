@@ -63,10 +63,11 @@ export class Transcript {
     }
   }
 
-  /** Answers a request that is not open with an error. The save after the step commits the error. */
+  /** Answers a request that is not open with an error. */
   async refuse(request: string, errorText: string): Promise<void> {
     this.#label({ [labelNames.request]: request, [labelNames.refusal]: errorText });
     await this.#publish(request, toJson({ type: "error", errorText } satisfies UIMessageChunk));
+    await this.commit();
   }
 
   /** Adds chunks to the newest answer, and streams them if a request is open. */
@@ -96,6 +97,12 @@ export class Transcript {
     await this.#rebuild();
     const count = newestRequest(this.state.chunks).length;
     this.#label({ [labelNames.request]: request, [labelNames.chunks]: String(count) });
+    await this.commit();
+    this.#savedChunks = count;
+  }
+
+  /** Saves the state as it is, and consumes the received message. */
+  async commit(): Promise<void> {
     try {
       await this.#turn.save();
     } catch (error) {
@@ -104,7 +111,6 @@ export class Transcript {
       throw error;
     }
     this.#saved = copy(this.state);
-    this.#savedChunks = count;
   }
 
   /** Discards the changes since the last save, in the state and in the pages. */

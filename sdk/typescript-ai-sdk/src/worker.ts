@@ -7,7 +7,7 @@ import { APICallError, type TextStreamPart, type ToolSet, toUIMessageChunk, type
 import type { Agent, EffectOptions, Recorded, ServeTurn } from "hawserdb";
 import { isTimeout, isTransient, scrub, sleep } from "hawserdb/adapter";
 import { ApprovedCalls, type BegunCall } from "./approved.js";
-import { type Command, type OpenRequest, plain, type State, toJson } from "./format.js";
+import { type Command, noSpaceId, type OpenRequest, plain, type State, toJson } from "./format.js";
 import { accept } from "./request.js";
 import { Transcript, Unsavable } from "./transcript.js";
 
@@ -59,7 +59,12 @@ export interface Chat<TOOLS extends ToolSet> {
 export async function step<TOOLS extends ToolSet>(turn: ServeTurn<State>, chat: Chat<TOOLS>): Promise<void> {
   const transcript = new Transcript(turn);
   const isRetry = turn.state.open !== undefined;
-  if (isRetry || (await accept(turn, transcript, chat.log))) await new Attempt(turn, transcript, chat).run(isRetry);
+  try {
+    if (isRetry || (await accept(turn, transcript, chat.log))) await new Attempt(turn, transcript, chat).run(isRetry);
+  } catch (error) {
+    if (error instanceof Unsavable) await turn.effect(noSpaceId(turn.agent.head), () => {}, { onUnknown: "retry" });
+    throw error;
+  }
 }
 
 /** Thrown if a timeout or a signal of the application has aborted `streamText`. A retry would be aborted too. */

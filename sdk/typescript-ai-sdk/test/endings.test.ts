@@ -90,6 +90,17 @@ class Application {
     assert.deepEqual(lines(await this.chats.messages("a")), [...expected, "next", "Done"]);
   }
 
+  /** Sets the namespace's quota, and waits until it applies. */
+  async limit(bytes: number): Promise<void> {
+    await this.hawser.call("PUT", "limits", { body: JSON.stringify({ bytes }) });
+    const probe = this.hawser.agent("probe");
+    const exceed = async () => {
+      await probe.save(randomBytes(bytes + 1000));
+      await probe.delete({ purge: true });
+    };
+    await eventually(() => exceed().catch(({ code }) => code), "storage_full");
+  }
+
   /** Stores the chat as if workers had crashed in `attempts` attempts to answer its first message. */
   async crashed(attempts: number): Promise<void> {
     const state: State = {
@@ -195,20 +206,26 @@ describe("a request ends", { concurrency: true }, () => {
     const app = new Application();
     const page = await app.start(t);
     await page.sendMessage({ text: "one" });
-    await app.hawser.call("PUT", "limits", { body: JSON.stringify({ bytes: 200_000 }) });
+    await app.limit(200_000);
     const large = randomBytes(300_000);
-    const probe = app.hawser.agent("probe");
-    const isLimited = () =>
-      probe.save(large).then(
-        () => probe.delete({ purge: true }),
-        ({ code }) => code,
-      );
-    await eventually(isLimited, "storage_full");
     app.responses.push(() => [...text(large.toString("base64")), finish("stop")].values());
     await page.sendMessage({ text: "two" });
     assert.match(String(page.error), failed);
     assert.equal(app.calls.model, 2);
     assert.deepEqual(lines(page.messages), ["one", "Done", "two"]);
+  });
+
+  test("if nothing can be saved, and is answered when there is space", async (t) => {
+    const app = new Application();
+    const page = await app.start(t);
+    await page.sendMessage({ text: "one" });
+    await app.limit(1);
+    await page.sendMessage({ text: "two" });
+    assert.match(String(page.error), /continues when there is space/);
+    assert.equal(app.calls.model, 1);
+    await app.hawser.call("DELETE", "limits");
+    await eventually(async () => lines(await app.chats.messages("a")), ["one", "Done", "two", "Done"]);
+    await app.continues(await load(app.chats, "a"), "one", "Done", "two", "Done");
   });
 
   test("without a model call after five crashes", async (t) => {

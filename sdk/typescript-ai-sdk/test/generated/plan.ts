@@ -76,7 +76,7 @@ const some = <T>(count: number, make: () => T): T[] => Array.from({ length: coun
 function call(random: Random): Call {
   return {
     tool: random.choose(["pay", "pay", "pay", "lookup", "lookup", "progress", "missing"]),
-    result: random.choose([...(Object.keys(results) as Call["result"][]), "nothing", "error"]),
+    result: random.choose([...(Object.keys(results) as Call["result"][]), "nothing", "nothing", "nothing", "error", "error"]),
     isDenied: random.below(5) === 0,
     isLost: random.below(5) === 0,
   };

@@ -1,9 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The operations on a served step that only adapters need.
+// The operations on a served step and its effects that only adapters need.
 
 import type { ServeTurn } from "../agents/serve.js";
+import type { Agent } from "../store/agent.js";
 import * as effects from "../store/effect.js";
 
 /** Replaces the labels that the following saves of a step add to their versions. */
@@ -20,6 +21,6 @@ export function discardChunks<S>(turn: ServeTurn<S>): Promise<void> {
  * Returns the progress of an effect, without beginning it. The outcome of an `open` or `unknown` effect is not
  * recorded. Another attempt can continue an `open` effect, and an `unknown` effect waits for a resolution.
  */
-export function effectStatus<S>(turn: ServeTurn<S>, id: string): Promise<"not begun" | "open" | "unknown" | "done" | "failed"> {
-  return effects.effectStatus(turn.agent, id);
+export function effectStatus(agent: Agent, id: string): Promise<"not begun" | "open" | "unknown" | "done" | "failed"> {
+  return effects.effectStatus(agent, id);
 }
