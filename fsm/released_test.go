@@ -111,11 +111,26 @@ var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase
 var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail.", "auth.", "access.")
 
 // releasedLevels has the MaxLevel of each release.
-var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3, "3e359e39": table.Level4}
+var releasedLevels = map[string]uint32{
+	"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3, "3e359e39": table.Level4, "0c0f2053": table.Level5,
+}
+
+// releasedCommands returns the commands and fields that the releases up to a feature level have
+// recorded.
+func releasedCommands(t *testing.T, level uint32) []string {
+	t.Helper()
+	var lines []string
+	for _, file := range compat.Files(t, "commands.txt") {
+		if own, ok := releasedLevels[compat.Commit(file)]; ok && own <= level {
+			lines = append(lines, strings.Split(string(compat.Read(t, file)), "\n")...)
+		}
+	}
+	return lines
+}
 
 // Claim: a member that runs an earlier release never receives a command or field that it does not
-// support. Method: each command and field that the release's recorded list lacks must, when set
-// alone, need a higher feature level than that release has.
+// support. Method: each command and field that the lists up to that release lack must, when
+// set alone, need a higher feature level than that release has.
 func TestReleased_Commands(t *testing.T) {
 	var lines []string
 	examples := map[string]Command{}
@@ -146,7 +161,7 @@ func TestReleased_Commands(t *testing.T) {
 		if !ok && !compat.Writing() {
 			t.Fatalf("add commit %s to releasedLevels", commit)
 		}
-		for _, line := range compat.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(compat.Read(t, file)), "\n")) {
+		for _, line := range compat.Missing([]byte(strings.Join(lines, "\n")), releasedCommands(t, known)) {
 			if level := LevelOf(examples[line]); level <= known {
 				t.Errorf("%s: a node of commit %s does not know it and would stop, and it has feature level %d: see Levels in doc.go", line, commit, level)
 			}

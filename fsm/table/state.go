@@ -98,6 +98,6 @@ const (
 	Level3 uint32 = 3
 	// Level4 is the level of release 0.3.0.
 	Level4 uint32 = 4
-	// Level5 is the level of everything added since 0.3.0.
+	// Level5 is the level of release 0.4.0.
 	Level5 uint32 = 5
 )

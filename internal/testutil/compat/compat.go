@@ -4,7 +4,7 @@
 // Package compat checks the current build against earlier releases. Each released commit has a
 // directory of recordings in internal/testutil/compat/testdata. A list there has one line per
 // compatibility promise, such as a function, a flag or a message field. Later versions must keep
-// every line.
+// every line, so a list omits the lines of earlier releases; up to 0.3.0, lists repeat them.
 //
 // "make released" records the checked-out commit. Never edit a recording.
 package compat
@@ -80,11 +80,11 @@ func Write(t testing.TB, name string, data []byte) {
 
 // Keep checks that the current list, now, still contains every line that each release recorded
 // under the given name. It fails the test for each missing line. While a release is being recorded,
-// Keep stores the current list instead.
+// Keep instead stores the lines that no earlier release has.
 func Keep(t testing.TB, name string, now []string) {
 	t.Helper()
 	if Writing() {
-		Write(t, name, []byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(now))), "\n")+"\n"))
+		Write(t, name, added(t, name, now))
 		return
 	}
 	for _, file := range Files(t, name) {
@@ -92,6 +92,33 @@ func Keep(t testing.TB, name string, now []string) {
 			t.Errorf("commit %s released this, and it is gone or has changed: %s\n\tKeep it as it was, and add the new form beside it.", Commit(file), line)
 		}
 	}
+}
+
+// added returns the sorted list of the lines in now that no other release has recorded under the
+// given name.
+func added(t testing.TB, name string, now []string) []byte {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(Dir(t), "*", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	isListed := map[string]bool{}
+	for _, file := range files {
+		if Commit(file) == Recording() {
+			continue
+		}
+		for line := range strings.Lines(string(Read(t, file))) {
+			isListed[line] = true
+		}
+	}
+	var list []byte
+	for _, line := range slices.Sorted(slices.Values(now)) {
+		if line += "\n"; !isListed[line] {
+			list = append(list, line...)
+			isListed[line] = true
+		}
+	}
+	return list
 }
 
 // Missing returns the lines of the recorded list that do not appear in the current list, now.

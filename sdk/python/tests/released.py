@@ -21,7 +21,16 @@ RECORDINGS = Path(__file__).parents[3] / "internal/testutil/compat/testdata"
 # The public modules, by recording file. A module's API is its __all__, or else its own classes and functions.
 MODULES = {
     "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],
-    "python-frameworks.txt": [".a2a", ".adk", ".claude", ".langchain", ".langgraph", ".openai", ".pydantic_ai"],
+    "python-frameworks.txt": [
+        ".a2a",
+        ".adk",
+        ".claude",
+        ".langchain",
+        ".langgraph",
+        ".langgraph.server",
+        ".openai",
+        ".pydantic_ai",
+    ],
 }
 COMMANDS = {"python.txt": "hawserdb.durable", "python-frameworks.txt": "hawserdb.langgraph"}
 # Programs get these objects from the package, so their constructors may change.
@@ -32,6 +41,9 @@ Kind = inspect.Parameter
 def offered(name):
     """Return the lines of a recording for the current package."""
     lines = set(of_command(COMMANDS[name]))
+    if ".langgraph.server" in MODULES[name]:
+        routes = importlib.import_module("hawserdb.langgraph.server._routes").ROUTES
+        lines.update(f"the LangGraph server has the route {route.method} {route.path}" for route in routes)
     for suffix in MODULES[name]:
         module = importlib.import_module("hawserdb" + suffix)
         own = [name for name, value in vars(module).items() if getattr(value, "__module__", "") == module.__name__]
@@ -47,6 +59,13 @@ def missing(name):
     files, now = sorted(RECORDINGS.glob(f"*/{name}")), offered(name)
     assert files, f"no release has {name}"
     return [f"{file.parent.name}: {line}" for file in files for line in lacking(file.read_text().splitlines(), now)]
+
+
+def record(commit, name):
+    """Write the lines of the current package that no other release has recorded."""
+    others = [file for file in RECORDINGS.glob(f"*/{name}") if file.parent.name != commit]
+    added = offered(name).difference(*(file.read_text().splitlines() for file in others))
+    (RECORDINGS / commit / name).write_text("".join(f"{line}\n" for line in sorted(added)))
 
 
 def lacking(released, now):
@@ -113,4 +132,4 @@ def of_command(module):
 
 if __name__ == "__main__":
     for list_name in MODULES:
-        (RECORDINGS / sys.argv[1] / list_name).write_text("".join(f"{line}\n" for line in sorted(offered(list_name))))
+        record(sys.argv[1], list_name)

@@ -12,19 +12,20 @@ import pytest
 from journals.replay import JOURNALS, load_journals
 from outside import python
 from released import RECORDINGS
-from seed import chosen_seed
 
-COMMITS = sorted({"3e359e39", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))})
+COMMITS = sorted({"3e359e39", "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))})
 BASIC = 131  # the first runs of a recording, which use each feature alone
-SHARES = 12  # of the other runs, which combine features; all of them take three times the CPU time of the basic runs
 
 
 @pytest.mark.parametrize("commit", COMMITS)
-def test_a_recorded_run_finishes_from_every_save(commit: str) -> None:
-    """Replay the basic runs and one share of the others, or the runs that match the regular expression $TEST_JOURNALS."""
-    names = [*load_journals(RECORDINGS / commit)]
-    chosen = names[:BASIC] + names[BASIC + chosen_seed() % SHARES :: SHARES]
-    pattern = os.environ.get("TEST_JOURNALS") or f"^({'|'.join(chosen)})$"
+@pytest.mark.parametrize(
+    "runs",
+    [pytest.param(slice(BASIC), id="basic"), pytest.param(slice(BASIC, None), id="combined", marks=pytest.mark.full)],
+)
+def test_a_recorded_run_finishes_from_every_save(commit: str, runs: slice) -> None:
+    """$TEST_JOURNALS is a regular expression that selects other runs."""
+    names = [*load_journals(RECORDINGS / commit)][runs]
+    pattern = os.environ.get("TEST_JOURNALS") or f"^({'|'.join(names)})$"
     with python("-m", "journals.replay", str(RECORDINGS / commit), pattern, folder=pathlib.Path(__file__).parent) as process:
         report = process.communicate()[0]
     assert process.returncode == 0, report

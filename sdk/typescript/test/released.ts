@@ -12,7 +12,6 @@ import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
-const unreleased = ["typescript-ai-sdk", "typescript-mastra", "typescript-workflow"]; // packages that may have no recorded declarations yet
 const separator = /^\/\/ file (.*)\n/m;
 
 /** Returns the paths of the declaration files below a folder. */
@@ -115,8 +114,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   if (process.argv[2]) {
     writeFileSync(join(recordings, process.argv[2], name), record("."));
   } else {
-    const isNew = unreleased.includes(basename(process.cwd()));
-    if (!files.some(existsSync) && !isNew) throw new Error(`no release has ${name}`);
+    if (!files.some(existsSync)) throw new Error(`no release has ${name}`);
     for (const file of files.filter(existsSync)) {
       const errors = breaks(process.cwd(), readFileSync(file, "utf8"));
       console.log(errors ? `programs for ${file} no longer compile:\n${errors}` : `programs for ${file} compile`);

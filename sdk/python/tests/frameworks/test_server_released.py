@@ -1,0 +1,103 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The server continues the data folder that each release has recorded. See server_recording/record.py."""
+
+import json
+import tarfile
+from typing import Any, NamedTuple
+
+import pytest
+from langgraph_sdk.errors import NotFoundError
+from released import RECORDINGS
+from server_processes import Deployment, say, texts, turns
+from server_recording.record import ARCHIVE, CONFIG, DATA, calls, stop_node
+from wait import until
+
+from hawserdb import Hawser
+from hawserdb.langgraph import HawserStore
+
+COMMITS = sorted({"0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{ARCHIVE}"))})
+
+
+class Recording(NamedTuple):
+    folder: Any
+    ids: dict[str, str]
+    responses: dict[str, Any]
+    reads: dict[str, Any]  # today's responses, before any test has changed a record
+    ada: Any
+    bob: Any
+
+
+@pytest.fixture(scope="module", params=COMMITS)
+def old(request, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("released")
+    with tarfile.open(RECORDINGS / request.param / ARCHIVE) as archive:
+        archive.extractall(folder, filter="tar")
+    answers = json.loads((folder / "answers.json").read_text())
+    with Deployment(folder, None, **CONFIG) as deployment:
+        deployment.callback(stop_node, folder)
+        server = deployment.start("--ttl", "60")  # a busy machine must not cause a takeover, which would repeat a call
+        ada, bob = (deployment.client(server, authorization=name) for name in ("ada", "bob"))
+        reads = {path: server.http.get(path, headers={"authorization": "ada"}).json() for path in answers["responses"]}
+        yield Recording(folder, answers["ids"], answers["responses"], reads, ada, bob)
+
+
+def without_new_keys(now, recorded):
+    """Return a response without the keys that the recorded response lacks."""
+    if isinstance(now, dict) and isinstance(recorded, dict):
+        return {key: without_new_keys(value, recorded[key]) for key, value in now.items() if key in recorded}
+    if isinstance(now, list) and isinstance(recorded, list) and len(now) == len(recorded):
+        return [without_new_keys(*pair) for pair in zip(now, recorded, strict=True)]
+    return now
+
+
+def test_reads_return_what_the_release_returned(old):
+    for path, recorded in old.responses.items():
+        assert without_new_keys(old.reads[path], recorded) == recorded, path
+
+
+def test_searches_find_only_the_threads_of_their_user(old):
+    names = ("finished", "failed", "question", "nested question", "breakpoint", "memory", "notes", "busy", "cron thread")
+    assert {each["thread_id"] for each in old.ada.threads.search(limit=100)} == {old.ids[name] for name in names}
+    assert [each["thread_id"] for each in old.bob.threads.search()] == [old.ids["other user"]]
+    for user, name in ((old.bob, "finished"), (old.ada, "deleted")):
+        with pytest.raises(NotFoundError):
+            user.threads.get_state(old.ids[name])
+
+
+def test_an_open_run_continues_at_its_node_and_the_queued_run_follows(old):
+    assert texts(old.ada.runs.join(old.ids["busy"], old.ids["queued run"])) == turns("held", "queued")
+    assert old.ada.runs.get(old.ids["busy"], old.ids["open run"])["status"] == "success"
+    made = [call for call in calls(old.folder) if call.endswith(("held", "queued"))]
+    assert made == ["research held", "reply held", "reply held", "research queued", "reply queued"]
+
+
+@pytest.mark.parametrize(
+    ("name", "graph", "order"), [("question", "approval", "a book"), ("nested question", "nested_approval", "a lamp")]
+)
+def test_a_question_takes_its_answer(old, name, graph, order):
+    assert texts(old.ada.runs.wait(old.ids[name], graph, command={"resume": "yes"})) == [order, "paid: yes"]
+    assert [call for call in calls(old.folder) if order in call] == [f"research {order}", f"pay {order} yes"]
+
+
+def test_a_breakpoint_takes_its_approval(old):
+    assert texts(old.ada.runs.wait(old.ids["breakpoint"], "chat")) == turns("later")
+
+
+def test_threads_take_the_next_message(old):
+    assert texts(old.ada.runs.wait(old.ids["finished"], old.ids["assistant"], input=say("three"))) == turns("one", "two", "three")
+    assert texts(old.ada.runs.wait(old.ids["failed"], "chat", input=say("again"))) == ["fail", *turns("again")]
+
+
+def test_a_graph_finds_the_memories_of_its_user(old):
+    assert texts(old.bob.runs.wait(old.ids["other user"], "memory", input=say("milk")))[-1] == "coffee, milk"
+
+
+def test_a_cron_runs_as_its_user(old):
+    until(lambda: "cron, tea" in texts(old.ada.threads.get_state(old.ids["cron thread"])["values"] or {"messages": []}))
+
+
+def test_an_operator_reads_the_items_without_a_prefix(old):
+    with Hawser(f"file:{old.folder / DATA}") as hawser:
+        assert HawserStore(hawser).get(("notes",), "a note").value == {"text": "a note"}
