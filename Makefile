@@ -21,8 +21,8 @@ BUILD_FLAGS := -trimpath -gcflags=all=-dwarf=false
 export GOFLAGS := $(strip $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS)) $(BUILD_FLAGS))
 FAST_GO := GOGC=400 $(GO)
 
-# Randomised tests take their seed from the commit's hash, and so do the shares that CI runs.
-export TEST_SEED := $(or $(TEST_SEED),$(shell echo $$((0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-7 | grep . || echo 1)))))
+# Randomized tests use the committed seed. `make explore` draws new ones.
+export TEST_SEED := $(or $(TEST_SEED),$(shell cat .ci/seed))
 
 # Tools and environments are installed once, outside the tree.
 CACHE := $(dir $(shell $(GO) env GOCACHE))
@@ -72,19 +72,13 @@ chat-ai-sdk: build ## start the TypeScript chat example; needs Node.js 22
 test: ## run the quick tests of every package
 	@bash .ci/test quick
 
-long: ## run the medium and long tests too: half an hour (LONG_SHARE=1/12 runs only a twelfth of the long tests)
-ifdef LONG_SHARE
-	@bash .ci/test long $(LONG_SHARE)
-else
-	@bash .ci/test medium
-	@bash .ci/test long 1/1
-	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
-endif
+long: medium long-only ## run the medium and long tests too: half an hour
 
-race: ## run the quick tests of every package under the race detector (RACE_SHARE=1/1 adds the medium tests)
-	@bash .ci/race $(MODULES)
+# The benchmark's module would compile etcd and NATS once more, so `make bench-test` runs it under the detector.
+race: ## run the quick tests of every package under the race detector (SIZE=medium runs the medium tests)
+	@bash .ci/race $(filter-out tools/bench,$(MODULES))
 
-fuzz: ## run every fuzz target for FUZZ_TIME (30s), or with a number of inputs (FUZZ_TIME=2000x)
+fuzz: ## run every fuzz target for FUZZ_TIME (30s)
 	bash .ci/fuzz $(FUZZ_TIME)
 
 jepsen: ## check the guarantees under faults, for DURATION (2m)
@@ -98,16 +92,19 @@ fmt: $(LINT) ## format the code (gofumpt, gci)
 	$(LINT) fmt ./...
 	@for module in $(MODULES); do (set -x; cd $$module && $(LINT) fmt --config '$(CURDIR)/.golangci.yml' ./...); done
 
-python: ## check and test the Python package
+types: ## run the linter and the type checker on the Python code
+	bash .ci/types '$(PYTHON_DIR)'
+
+python: ## test the Python package
 	bash .ci/python '$(PYTHON_DIR)'
 
-model: ## play generated plans against real workers: those of this commit, or for MINUTES
+model: ## play the model test's saved cases against real workers, or generated plans for MINUTES
 	bash .ci/model '$(PYTHON_DIR)'
 
 typescript: ## check and test the TypeScript package
 	bash .ci/typescript '$(CACHE)hawser-node'
 
-frameworks: ## test the adapters for agent frameworks, also while leaders are killed (SHORT=1 or NEWEST=1)
+frameworks: ## test the adapters for agent frameworks, also while leaders are killed (PART=server or NEWEST=1)
 	bash .ci/frameworks '$(PYTHON_DIR)'
 
 console: ## check the web console, and test it in Chromium
@@ -130,8 +127,14 @@ deploy: ## test the chart, the .deb and Compose under kills (Debian, as root)
 kubernetes: ## operate the chart in a real Kubernetes: all SCENARIOS take half an hour (as root)
 	bash .ci/kubernetes '$(PYTHON_DIR)' '$(CACHE)hawser-kubernetes'
 
-check: ## run what CI runs for this commit
+check: ## run what CI runs: the same tests and seeds for every commit
 	@bash .ci/check
+
+full: ## run the checks that CI omits: hours, or at most 30 minutes for one PART (see CONTRIBUTING.md)
+	@bash .ci/full $(PART)
+
+explore: ## play new seeds for MINUTES (30) in all generators, or ONLY in some, such as ONLY='sim server'
+	@bash .ci/explore '$(or $(MINUTES),30)' $(ONLY)
 
 proto: ## regenerate the code of the .proto files
 	cd tools && $(GO) run ./protogen -out .. -module $(MODULE) -I ../api -I ../cluster/peer/peerpb $(PROTOS)
@@ -157,24 +160,31 @@ clean: ## remove what was built
 
 include trials.mk
 
-# Steps of `make check`.
+# Steps of `make check`, `make full` and `make explore`.
 
 medium: # run the quick and the medium tests
 	@bash .ci/test medium
+
+long-only: # run the long tests, or those below the top FOLDERS, or those EXCEPT some
+	@bash .ci/test long
+
+bench-test: # run the benchmark briefly with every system, and its tests under the race detector
+	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
+	CGO_ENABLED=1 $(GO) -C tools/bench test -race -tags pebblegozstd -vet=off -short -timeout $(TEST_TIMEOUT) -exec 'env CGO_ENABLED=0' ./...
+
+client-model: # play generated programs against the Go client for DURATION (10m)
+	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.time $(or $(DURATION),10m)
 
 # The test of the git URL installs the last commit.
 install-test: # install the packages outside the checkout, and run the README's agent through a kill -9
 	@source .ci/pythons; tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" sdk/python/requirements-dev.txt); \
 	cd sdk/python; PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=src "$$tools/bin/python" -m pytest -p no:cacheprovider --durations 5 tests/test_install.py
 
-jepsen-short: # run jepsen with the commit's seed
+jepsen-short: # run jepsen with the committed seed
 	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed $(TEST_SEED)
 
 # An interrupt lets jepsen clean up.
 AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after=20 240)
-
-kubernetes-short: # run the Kubernetes scenarios that cover the most in a few minutes
-	$(MAKE) kubernetes SCENARIOS='install restart lost_majority'
 
 tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...

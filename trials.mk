@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs only `sim`.
+# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs only some seeds of `sim`.
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= 3e359e39
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
-	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
+	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) $(if $(SEED),-seed $(SEED)) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
 
 jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must keep saving
 	$(GO) run ./jepsen -liveness
