@@ -94,8 +94,7 @@ class Operator:
                     reference.earliest, held = reference.now, reference.held()
                     for run in reference.runs.values():
                         run.inside = run.inside if run in held else None
-                if any(version != reference.in_force[0] for version in reference.in_force) or self._paused():
-                    reference.doubted = reference.now
+                reference.doubt(filter(reference.may_hide_grant, reference.unfinished()))
             if any(version not in reference.in_force for version in before):
                 self.stage.node.advance(IN_USE)
             elif not self._stalled():
@@ -250,9 +249,6 @@ class Operator:
         with self.stage.lock:
             self.reference.advance(hours)
             self.reference.earliest += hours if self.is_at_rest else 0
-            # A start may go to the waiting call of a paused worker, or to a run whose own start a fault has lost.
-            if self._paused() or any(call.is_lapsed for call in self.reference.calls):
-                self.reference.doubted = self.reference.now
             self._note("advance", f"to hour {self.reference.now}")
         self.stage.node.advance(hours * HOUR)
 
@@ -296,7 +292,8 @@ class Operator:
         """Send SIGTERM to workers, and wait until each has logged it or has exited. Their calls continue."""
         for host in hosts:
             with self.stage.lock:
-                self.reference.doubted = self.reference.doubted if self.is_at_rest else self.reference.now
+                if not self.is_at_rest:  # a grant may be on its way to the host
+                    self.reference.doubt(self.reference.unfinished())
                 self._note("SIGTERM", f"to {host.name}")
                 host.process.terminate()
             silent = Violation(Invariant.PROGRESS, "sigterm", f"{host.name} has neither logged SIGTERM nor exited")
@@ -353,7 +350,7 @@ class Operator:
             return  # the new cluster would not show that a claim has expired
         archive = self.stage.node.backup()
         with self.stage.lock:
-            self.reference.is_restored = True
+            self.reference.is_restored, self.reference.restored_at = True, self.reference.now
             for call in self.reference.calls:
                 call.protected_until = time.monotonic() + PROTECTION
         self.stage.node.restore(archive)
@@ -362,5 +359,6 @@ class Operator:
         with self.stage.lock:
             if applies := self._interrupt(self.reference.hosts, kind, text):
                 self.victims |= {f"runs/{call.run.id}" for call in self.reference.calls}
+                self.reference.doubt(self.reference.unfinished())  # the response with any grant may be lost
                 self.extra = RECONNECT
             return applies

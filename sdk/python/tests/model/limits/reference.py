@@ -17,6 +17,7 @@ import enum
 import itertools
 import math
 import time
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -113,16 +114,20 @@ class Reference:
         self.in_force: list[Version] = []  # the versions under which the next observed grant may have been made
         self.now = 0
         self.earliest = 0  # the earliest time of a grant that the world has not observed yet
-        self.doubted = -math.inf  # the last time at which any rate may have granted a start that led to no call
         self.is_restored = False  # a restore holds back the runs that have a limit
+        self.restored_at = -math.inf  # a restore counts as a start under every rate and key
         self._order = itertools.count()
         self._spent: dict[Key, int] = {}  # the last possible start
+        self._doubted: dict[Key, int] = {}  # the last time at which a rate may have granted a start that led to no call
         self._started: dict[Key, tuple[int, int]] = {}  # the last sure start, and the interval at that time
         self._grants: list[Run] = []  # since the last check of the turns
         self._passed: dict[tuple[str, Key], collections.Counter[Key]] = {}  # for each workflow and key that waits for a thread
 
     def add(self, name: str, workflow: str, tenant: str, **fields: Any) -> Run:
-        return self.runs.setdefault(name, Run(name, self.workflows[workflow], tenant, next(self._order), **fields))
+        run = self.runs.setdefault(name, Run(name, self.workflows[workflow], tenant, next(self._order), **fields))
+        if self.may_hide_grant(run):
+            self.doubt([run])
+        return run
 
     def limits_of(self, run: Run) -> set[Limit]:
         return {version[run.workflow["limit"]] for version in self.in_force}
@@ -133,6 +138,22 @@ class Reference:
 
     def has_free_thread(self) -> bool:
         return any(host.is_working and host.threads > sum(call.host is host for call in self.calls) for host in self.hosts)
+
+    def unfinished(self) -> list[Run]:
+        return [run for run in self.runs.values() if run.phase is not Phase.ENDED]
+
+    def has_paused_host(self) -> bool:
+        return any(host.process.is_paused for host in self.hosts)
+
+    def may_hide_grant(self, run: Run) -> bool:
+        """Report whether a run's grant may lead to no call: it may go to a paused worker, or to one with another limit."""
+        return self.has_paused_host() or len(self.limits_of(run)) > 1
+
+    def doubt(self, runs: Iterable[Run]) -> None:
+        """Record that the rates of some runs may have granted a start now that led to no call."""
+        for run in runs:
+            keys = run.keys | {run.key(limit) for limit in self.limits_of(run)}
+            self._doubted |= dict.fromkeys(keys, self.now)
 
     # What the world and the operator observe.
 
@@ -213,18 +234,21 @@ class Reference:
             run.phase = Phase.DUE if run.phase is Phase.SLEEPING and run.wake <= self.now else run.phase
         for call in self.calls:
             call.protected_until = 0
+        # A start may go to the waiting call of a paused worker, or to a run whose own start a fault has lost.
+        self.doubt(self.unfinished() if self.has_paused_host() else [call.run for call in self.calls if call.is_lapsed])
 
     def cancel(self, run: Run) -> None:
         if run.phase is not Phase.ENDED:
-            run.phase, run.goal, run.is_cancelled, self.doubted = Phase.ENDED, "", True, self.now
+            run.phase, run.goal, run.is_cancelled = Phase.ENDED, "", True
+            self.doubt([run])
             for child in run.children:
                 self.cancel(child)
 
     def interrupt(self, hosts: list[Host]) -> None:
         """Record that some hosts may lose their claims."""
-        self.doubted = self.now
         for call in self.calls:
             if call.host in hosts:
+                self.doubt([call.run])
                 call.is_lapsed, call.run.inside, call.run.charge = True, None, "crash"
                 call.run.lapsed_in.add(call.host)
                 call.run.repeatable.add(call.run.step)
@@ -297,7 +321,8 @@ class Reference:
         return len(taken) >= (limit.concurrency or math.inf)
 
     def _waits_for_rate(self, run: Run, limit: Limit) -> bool:
-        last = max(self._spent.get(run.key(limit), -math.inf), self.doubted)
+        key = run.key(limit)
+        last = max(self._spent.get(key, -math.inf), self._doubted.get(key, -math.inf), self.restored_at)
         return bool(run.charge and limit.hours) and self.now < last + (limit.hours or 0)
 
     def check_turns(self) -> None:
