@@ -8,11 +8,13 @@ from __future__ import annotations
 import bisect
 import datetime
 import zoneinfo
+from collections.abc import Iterable, Iterator
 
 from .errors import Invalid
 from .extra import extra
 
 UTC = datetime.timezone.utc
+DAY = datetime.timedelta(days=1)
 
 
 class Cron:
@@ -27,6 +29,7 @@ class Cron:
         with extra("cron"):
             import cronsim
         self._expression, self._zone, self._times = expression, zone, cronsim.CronSim
+        self._follows_clock = any(field.startswith("*") for field in expression.split()[:2])
         try:
             self.after(datetime.datetime.fromtimestamp(0, UTC))
         except cronsim.CronSimError as error:
@@ -34,11 +37,31 @@ class Cron:
 
     def after(self, moment: datetime.datetime) -> datetime.datetime:
         """Return the first time after a moment."""
-        for local in self._times(self._expression, moment.astimezone(self._zone)):
-            found: datetime.datetime = local.astimezone(UTC)
-            if found > moment:  # during a repeated hour, cronsim may return a time in its first pass
-                return found
+        moment = moment.astimezone(UTC)
+        if not self._follows_clock:
+            fixed_times = self._times(self._expression, moment.astimezone(self._zone))
+            return self._first_after(moment, (local.astimezone(UTC) for local in fixed_times))
+        # If the clock is set back soon, the next time may have an earlier reading than the moment has.
+        offsets = {time.astimezone(self._zone).utcoffset() or datetime.timedelta() for time in (moment, moment + DAY)}
+        return min(self._first_after(moment, self._clock_times(moment.replace(tzinfo=None) + offset)) for offset in offsets)
+
+    def _first_after(self, moment: datetime.datetime, times: Iterable[datetime.datetime]) -> datetime.datetime:
+        for time in times:
+            if time > moment:  # during a repeated hour, the first times may be in its first pass
+                return time
         raise Invalid(f"cron expression {self._expression!r} matches no date")
+
+    def _clock_times(self, start: datetime.datetime) -> Iterator[datetime.datetime]:
+        """Yield the times at which the zone's clock shows the matching readings after the naive reading ``start``.
+
+        A skipped reading has no time, and a repeated reading has two. cronsim gets no zone here, because it assumes that
+        midnight exists and that clocks change by whole hours, on the hour.
+        """
+        for reading in self._times(self._expression, start):
+            for fold in (0, 1):
+                time = reading.replace(tzinfo=self._zone, fold=fold).astimezone(UTC)
+                if time.astimezone(self._zone).replace(tzinfo=None) == reading:
+                    yield time
 
     def latest(self, moment: datetime.datetime) -> datetime.datetime:
         """Return the last time that is not after a moment, or else the beginning of 1970."""
