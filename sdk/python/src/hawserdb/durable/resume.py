@@ -13,6 +13,7 @@ import inspect
 import itertools
 import math
 import threading
+import traceback
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -34,6 +35,7 @@ from .journal import CANCELLED, DIED, DONE, MAX_DEATHS, OPEN, SET_ASIDE, SLEEPIN
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
+from .pauses import Pause
 from .policy import FAILURES, RETRIES, Policy
 from .stopped import Stopped
 
@@ -41,6 +43,7 @@ MAX_REASON = 500  # characters of an error in a question
 SUSPECT = 2  # a run is a suspect after this many consecutive processes died without progress in it
 SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # for errors of the workflow outside of its steps
+BODY_RETRY = "(retry)"  # the key of the pause before such a retry
 
 # A process executes one suspect run at a time, so that runs which only died beside the culprit can finish.
 # The wait is bounded, because one suspect may be waiting for the result of another.
@@ -84,7 +87,7 @@ def resume(
             execution.timers.forget_last()
             if _is_interrupted(execution, error):
                 break
-            if not _is_retried(execution, error, failures):
+            if _is_own_timeout(function, error) or not _is_retried(execution, error, failures):
                 _fail(execution, error)
                 raise
             log.warning("run %r failed outside its steps, retrying: %s", execution.id, describe(error))
@@ -113,10 +116,24 @@ def resume(
 def _sleep(execution: Execution, seconds: float) -> None:
     """Wait for some seconds of the cluster's time, or until the claim ends or the process shuts down."""
     clock, ends = execution.clock, [execution.journal.claim.over, execution.draining]
-    due = clock.read() + seconds
-    while (left := due - clock()) > 0 and not any(end.done() for end in ends):
-        clock.cluster.poll()
-        concurrent.futures.wait(ends, min(left, clock.tick), concurrent.futures.FIRST_COMPLETED)
+    pause = Pause(BODY_RETRY, clock.read() + seconds, wait=None, group=None)
+    with execution.lock:
+        execution._pauses.add(pause)  # the test kit skips the pauses of an execution
+    try:
+        while (left := pause.due - clock()) > 0 and not any(end.done() for end in ends):
+            clock.cluster.poll()
+            concurrent.futures.wait(ends, min(left, clock.tick), concurrent.futures.FIRST_COMPLETED)
+    finally:
+        with execution.lock:
+            execution._pauses.remove(pause)
+
+
+def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
+    """Report whether the workflow's module has raised a TimeoutError itself. A replay would only raise it again."""
+    if type(error) not in (TimeoutError, asyncio.TimeoutError):
+        return False
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return frames[-1].f_globals is getattr(inspect.unwrap(function), "__globals__", None)
 
 
 def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
@@ -137,7 +154,8 @@ def _mentions_cleanup(function: Callable[..., Any]) -> bool:
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or "on_cancel" not in code.co_names:
         return False
-    owners = (first.argval for first, second in itertools.pairwise(dis.get_instructions(code)) if second.argval == "on_cancel")
+    instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
+    owners = (first.argval for first, second in itertools.pairwise(instructions) if second.argval == "on_cancel")
     return any(code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners)
 
 
