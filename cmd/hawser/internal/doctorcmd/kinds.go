@@ -100,6 +100,12 @@ var ProblemKinds = []condition.Kind{
 		Do:      "python -m hawserdb.durable work MODULE   # MODULE defines the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each registered workflow",
 		More:    "durable.md#names-of-workflows",
 	},
+	{
+		Name: "series-conflict", Help: "Running workers have different workflows or schedules for one series name.",
+		Follows: "The series share one record of their last period, so they can lose periods. During a deploy that changes a series, the finding ends when the last old worker stops.",
+		Do:      "hawser lock list   # the holders of runs/series/NAME/... are the workers of each definition; rename one series",
+		More:    "reference/durable.md#recurring-runs",
+	},
 }
 
 // HintKinds lists the findings that need no action.
