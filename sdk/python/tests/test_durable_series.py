@@ -22,7 +22,8 @@ from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import inspection
 from hawserdb.durable.presence import Presence, lock_of
 from hawserdb.durable.run import Stopped
-from hawserdb.durable.series import DAY, SECOND, TAKEOVER, UTC, Series
+from hawserdb.durable.schedule import DAY, SECOND, UTC
+from hawserdb.durable.series import TAKEOVER, Series
 
 NOON = datetime.datetime(2027, 3, 26, 12, tzinfo=UTC)
 HOUR = datetime.timedelta(hours=1)
@@ -127,8 +128,9 @@ def test_a_series_from_now_keeps_the_time_of_its_first_worker(db: Hawser) -> Non
     def restart(days: float) -> list[datetime.datetime]:
         periods: list[datetime.datetime] = []
         series = Series("n", DAY, datetime.datetime.now(UTC), catch_up=False)
-        series._since += days * DAY  # as if the process had started that much later
-        now = series._since + SECOND
+        now = datetime.datetime.now(UTC) + days * DAY
+        series.schedule = series.schedule.anchored(now)  # as if the process had started that much later
+        now += SECOND
         while series.advance(db, lambda _, period: periods.append(period), now) <= now:
             pass
         return periods

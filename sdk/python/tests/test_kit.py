@@ -6,15 +6,17 @@
 import asyncio
 import itertools
 import os
+import socket
 import subprocess
 import sys
 import zoneinfo
-from datetime import datetime, timedelta
+from datetime import datetime, timedelta, timezone
 
 import pytest
 from pages import blocks
 
 from hawserdb import Invalid, durable
+from hawserdb.durable.policy import Policy
 from hawserdb.testing import plugin
 
 hawser = plugin.hawser
@@ -75,6 +77,78 @@ def test_retries_sleeps_in_steps_and_timeouts_are_skipped(hawser):
     with pytest.raises(durable.RunFailed, match="ZeroDivisionError"):
         hawser.result(slow.start("r"))
     assert (hawser.now() - began).days == 2
+
+
+@pytest.mark.parametrize(("error", "executions"), [(ConnectionError, 6), (TimeoutError, 1)])
+def test_the_pauses_before_the_retries_of_a_workflow_are_skipped(hawser, monkeypatch, error, executions):
+    monkeypatch.setattr("hawserdb.durable.resume.BODY", Policy(pause=HOUR.total_seconds()))
+    began = []
+
+    @durable.workflow
+    def heartbeat(run):
+        began.append(hawser.now())
+        raise error("no heartbeat")
+
+    hawser.worker(heartbeat)
+    with pytest.raises(durable.RunFailed, match="no heartbeat"):
+        hawser.result(heartbeat.start("r"))
+    assert len(began) == executions
+    assert all(later - earlier > HOUR / 2 for earlier, later in itertools.pairwise(began))
+
+
+def test_a_timeout_in_a_library_is_retried_outside_of_steps(hawser):
+    executions = []
+
+    @durable.workflow
+    def poll(run):
+        executions.append(None)
+        if len(executions) == 1:
+            with socket.create_server(("127.0.0.1", 0)) as server:
+                server.settimeout(0.001)
+                server.accept()
+        return "reached"
+
+    hawser.worker(poll)
+    assert (hawser.result(poll.start("r")), len(executions)) == ("reached", 2)
+
+
+def test_receives_and_children_inside_a_step_are_skipped(hawser):
+    child = durable.workflow(lambda run: run.sleep(14 * DAY) or "slept", name="child")
+
+    @durable.workflow
+    def agent(run):
+        return run.step("tool", lambda: [run.receive(timeout=DAY, default="late"), run.call(child), run.receive()])
+
+    began = hawser.now()
+    hawser.worker(agent, child)
+    run = agent.start("r")
+    with pytest.raises(AssertionError, match="cannot end without"):
+        hawser.result(run)
+    run.send("paid")
+    assert hawser.result(run) == ["late", "slept", "paid"]
+    assert (hawser.now() - began).days == 15
+
+
+def test_a_short_timeout_of_a_step_ends_a_receive_inside_it(hawser):
+    agent = durable.workflow(lambda run: run.step("tool", lambda: run.receive(timeout=DAY), timeout=1, retries=0))
+    hawser.worker(agent)
+    with pytest.raises(durable.RunFailed, match="timed out"):
+        hawser.result(agent.start("r"))
+
+
+@durable.workflow
+def daily(run, period):
+    pass
+
+
+daily.every("daily", DAY, since=datetime.now(timezone.utc))
+
+
+@pytest.mark.parametrize("repetition", [1, 2])
+def test_a_series_of_a_module_keeps_nothing_from_an_earlier_test(hawser, repetition):
+    hawser.worker(daily)
+    hawser.advance(3 * DAY)
+    assert len(list(durable.list("daily", ended=True))) == 3
 
 
 def test_a_cron_series_runs_through_both_changes_of_summer_time(hawser):

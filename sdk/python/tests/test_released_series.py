@@ -7,7 +7,7 @@ import datetime
 import json
 
 import pytest
-from journals.series import DEPLOY, FILE, UTC, store, workflow_of
+from journals.series import DEPLOY, END, FILE, UTC, store, workflow_of
 from released import RECORDINGS
 
 from hawserdb import durable
@@ -30,7 +30,10 @@ EXPECTED = {
     "cron-not-yet": ("27T09:00", ""),
     "skip": ("28T03:00", "29T03:00"),
     "skip-active": ("", "29T03:00"),
+    "skip-catch-up": ("25T03:00 26T03:00 27T03:00 28T03:00", "29T03:00"),
     "skip-catch-up-active": ("", "29T03:00"),
+    "ended": ("", "29T03:00"),
+    "ended-cron": ("", "29T03:00"),
 }
 
 
@@ -66,3 +69,17 @@ def test_recorded_series_continue_after_downtime(hawser, commit):
     days = range(1, (RETURN + DAY - last).days + 1)
     assert at_return["daily-from-now"] | later["daily-from-now"] == {last + number * DAY for number in days}
     assert list(durable.list()) == []  # every run has ended
+
+
+@pytest.mark.parametrize("commit", COMMITS)
+def test_recorded_series_that_the_upgrade_edits_do_not_run_for_the_past(hawser, commit):
+    recording = json.loads((RECORDINGS / commit / FILE).read_text(encoding="utf-8"))
+    store(hawser, recording["versions"])
+    edits = {"daily-catch-up": 1, "cron-catch-up": "0 9 * * *", "cron-not-yet": "0 9 * * TUE,SAT", "hours": "0 5 * * *"}
+    recorded = {name: periods(name) for name in edits}
+
+    hawser.advance(END + DAY - hawser.now())
+    hawser.worker(*(workflow_of(name, {**recording["declarations"][name], "period": edits[name]}) for name in edits))
+    hawser.until_idle()
+    found = {name: short(periods(name) - recorded[name]) for name in edits}
+    assert found == dict.fromkeys(edits, "") | {"daily-catch-up": "25T03:00"}  # both of its schedules have this missed period

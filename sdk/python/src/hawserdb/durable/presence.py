@@ -29,10 +29,10 @@ def lock_of(workflow: str) -> str:
 
 
 class Presence:
-    """Holds one lock for each workflow."""
+    """Holds one lock for each workflow, and the further ``locks``."""
 
-    def __init__(self, hawser: Hawser, workflows: Iterable[str]) -> None:
-        self._hawser, self._names = hawser, dict.fromkeys(map(lock_of, workflows))
+    def __init__(self, hawser: Hawser, workflows: Iterable[str], locks: Iterable[str] = ()) -> None:
+        self._hawser, self._names = hawser, dict.fromkeys([*map(lock_of, workflows), *locks])
         self._holds: dict[str, Hold] = {}
 
     def renew(self) -> None:

@@ -10,35 +10,51 @@ the cluster refuses once the agent has been claimed, and they drop its labels.
 from __future__ import annotations
 
 import contextlib
+import copy
 import datetime
 import functools
+import hashlib
+import threading
+import urllib.parse
 from collections.abc import Callable, Mapping
 
-from .._base.errors import Busy, NotFound, OwnershipLost
+from .._base.errors import Busy, HawserError, NotFound, OwnershipLost
+from .._base.version import FINISHED, Version
 from .._base.wake import QUEUE, WAKE, millis
 from .._client.client import Hawser
 from .._store.agent import Owned
 from .._workers.queue import LISTEN, TOPIC, Grant
 from .journal import PREFIX, TAGS
-from .series import EPOCH, UTC, Series
+from .presence import LENGTH
+from .schedule import EPOCH, SECOND, UTC
+from .series import UNREAD, Series, TimerState
 from .workflow import AnyWorkflow
 
 TIMERS = PREFIX + ".series/"
-MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a timer
+LOCKS = PREFIX + "series/"  # hawser doctor reports a series whose workers hold several locks, one for each definition
+MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a series
+WAIT_CHECK = 5 * SECOND  # the same while a period waits for a run, which may end without a worker
 
 
 class SeriesTimer:
-    """Starts the runs of one series when its timer is due, and keeps the timer set."""
+    """Starts the runs of one series when its timer is due, and keeps the timer set. Any thread may call the methods."""
 
     def __init__(self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]) -> None:
-        self._hawser, self._workflow, self.series, self._is_stopped = hawser, workflow, series, is_stopped
+        self._hawser, self._workflow, self._is_stopped = hawser, workflow, is_stopped
+        self.series = copy.copy(series)  # the declaration may outlive this worker and its cluster
         self.name = TIMERS + series.name
+        self._locks = LOCKS + urllib.parse.quote(series.name, safe="", errors="replace")[:LENGTH]
+        definition = f"{workflow.full_name} {series.schedule.identity}"
+        self.lock = f"{self._locks}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
+        """The lock that the workers with this definition of the series share."""
         self._topic = TAGS[0] + workflow.full_name  # as in 0.3.0, so that its workers share the timer
+        self._advancing = threading.Lock()  # guards the series
+        self._advanced_at = EPOCH
         self._check_at = EPOCH
 
     def fire(self, grant: Grant) -> None:
         """Start the runs that are due, and set the timer."""
-        self._set(grant.own, self._advance())
+        self._set(grant.own, self._advance(_state_of(grant.version)))
 
     def check(self) -> None:
         """Start the due runs and set the timer, if the cluster has not had that done since the last period began.
@@ -46,31 +62,81 @@ class SeriesTimer:
         The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
         """
         moment = self._now()
-        if moment < self._check_at:
+        is_stale = moment >= self._advanced_at + (WAIT_CHECK if self.series.is_waiting else MAX_CHECK)
+        if moment < self._check_at and not is_stale:
             return
-        agent, coming, labels = self._hawser.agent(self.name), self.series.period_after(moment), dict[str, str]()
-        with contextlib.suppress(NotFound):
-            labels |= version.labels if (version := agent.show().version) else {}
-        if self._check_at == EPOCH or labels != self._labels(coming):
-            coming = self._advance()
-            wake = int(labels.get(WAKE, 0)) / 1000 if labels.get(TOPIC) == self._topic else 0
-            if not (self.series.is_foreign or moment.timestamp() < wake <= coming.timestamp()):
-                with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=0) as own:
-                    self._set(own, coming)
-        self._check_at = min(coming, moment + MAX_CHECK)
+        coming, version = self.series.schedule.after(moment), self._read()
+        labels = version.labels if version else {}
+        if is_stale or labels != self._labels(coming):
+            timer = _state_of(version)
+            coming = self._advance(timer)
+            if self._is_stopped():  # the series may not have recorded yet that the timer had ended
+                return
+            is_early_enough = labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
+            is_left_to_owner = self.series.is_foreign and timer.wake
+            if not (is_early_enough or is_left_to_owner or self._try_to_set(coming)):
+                coming = moment  # the worker that has the timer may lack the series
+            elif timer.is_missing:
+                self._advance(TimerState(wake=coming))  # records that the timer exists
+        self._check_at = coming
 
-    def _advance(self) -> datetime.datetime:
+    def continue_after(self, agent: str) -> None:
+        """Start the missed period that waits for a run, if that run is in ``agent`` and has ended."""
+        if self.series.may_wait_for(agent):
+            self.continue_backlog()
+
+    def continue_backlog(self) -> None:
+        """Start the next missed period, unless it still waits for a run."""
+        if self._advanced_at > EPOCH:  # the first advance must know the timer
+            self._advance(UNREAD)
+
+    def _advance(self, timer: TimerState) -> datetime.datetime:
         """Start the runs that are due, and return when the next one is."""
         start, due = functools.partial(self._workflow.start, hawser=self._hawser), EPOCH
-        while not self._is_stopped() and due <= (moment := self._now()):
-            due = self.series.advance(self._hawser, start, moment)
+        with self._advancing:
+            while not self._is_stopped() and due <= (moment := self._now()):
+                due = self.series.advance(self._hawser, start, moment, timer)
+                if due > moment and self.series.is_replaced and self._is_only_definition():
+                    self.series.reinstate()
+                    due, timer = moment, UNREAD
+            self._advanced_at = self._now()
         return due
+
+    def _is_only_definition(self) -> bool:
+        """Report whether no running worker has another definition of the series."""
+        try:
+            held = self._hawser.call("GET", "locks", query={"prefix": self._locks}).json()["holdings"]
+        except HawserError:  # the next advance asks again
+            return False
+        return [lock["name"] for lock in held] == [self.lock]
 
     def _now(self) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self._hawser._clock.read(), UTC)
+
+    def _read(self) -> Version | None:
+        with contextlib.suppress(NotFound):
+            return self._hawser.agent(self.name).show().version
+        return None
 
     def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
         return {QUEUE: PREFIX[:-1], TOPIC: self._topic, LISTEN: "false", WAKE: str(millis(due.timestamp()))}
 
     def _set(self, own: Owned, due: datetime.datetime) -> None:
         own.save({"series": self.series.name}, labels=self._labels(due))
+
+    def _try_to_set(self, due: datetime.datetime) -> bool:
+        """Set the timer unless another worker has claimed it, and report whether the timer was set."""
+        with contextlib.suppress(Busy, OwnershipLost), self._hawser.agent(self.name).claim(timeout=0) as own:
+            self._set(own, due)
+            return True
+        return False
+
+
+def _state_of(version: Version | None) -> TimerState:
+    if version is None:
+        return TimerState(is_missing=True)
+    if FINISHED in version.labels:
+        return TimerState(ended_at=version.created_at)
+    if WAKE in version.labels:
+        return TimerState(wake=EPOCH + datetime.timedelta(milliseconds=int(version.labels[WAKE])))
+    return UNREAD

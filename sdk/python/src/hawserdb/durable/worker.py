@@ -121,10 +121,11 @@ class Worker:
                 job.claim.linger = LINGER
 
     def _maintain(self) -> None:
-        """Hold the locks that show the workflows of this worker, and keep the timers of their series set."""
+        """Hold the locks that show the workflows and series of this worker, and keep the timers of the series set."""
         # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
         concurrent.futures.wait([self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED)
-        presence = Presence(self._hawser, (tag + one.full_name for one in self._workflows for tag in ("", *TAGS)))
+        names = [tag + one.full_name for one in self._workflows for tag in ("", *TAGS)]
+        presence = Presence(self._hawser, names, [timer.lock for timer in self._timers])
         logged: dict[str, str] = {}  # the last error of each job
 
         def attempt(job: str, call: Callable[[], object]) -> None:
@@ -191,7 +192,16 @@ class Worker:
             if job.claim:
                 job.claim.close()
             grant.release()
+            self._continue_series(job)
             self._end(job, grant)
+
+    def _continue_series(self, job: Job) -> None:
+        """Start the missed period that has waited for the end of a job's run."""
+        for timer in self._timers:
+            try:
+                timer.continue_after(job.name)
+            except Exception as error:  # the key function of a limit may raise anything; the timer's next check tries again
+                log.warning("the worker cannot start the series %r, retrying: %s", timer.series.name, error)
 
     def _report(self, job: Job, grant: Grant, error: BaseException) -> None:
         """Log an error, and avoid a busy loop on a run that cannot be loaded or saved."""

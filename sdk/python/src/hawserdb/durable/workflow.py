@@ -71,7 +71,8 @@ from .policy import PAUSE
 from .queued import ChildClaims, await_message
 from .resume import resume
 from .run import AsyncRun, Run
-from .series import EPOCH, CronSeries, Series
+from .schedule import EPOCH
+from .series import Series
 from .stopped import Stopped
 from .wait import wait_for
 
@@ -268,7 +269,7 @@ class WorkflowFunction(Callee[P, R]):
         """Make the workers of this workflow start one run in each period. Call it where the workflow is defined.
 
         The run gets the time at which its period begins. The first run is that of the first period
-        after a worker has started.
+        after a worker has started. That also holds for a changed schedule.
 
         Args:
             name: Names the series. Its runs have ids such as ``NAME/2026-12-26T03:00:00Z``.
@@ -277,7 +278,8 @@ class WorkflowFunction(Callee[P, R]):
             since: The time from which periods count; by default midnight UTC of 1 January 1970. Periods
                 of whole days keep its local time, and a cron expression uses its time zone.
             catch_up: Give a run to every period in which no worker ran. By default only the newest gets one.
-            skip_if_running: Skip a period while the previous run of the series is active.
+            skip_if_running: Skip a period if the previous run of the series is active at its time. With ``catch_up``,
+                missed periods run one after the other.
 
         Raises:
             TypeError: The workflow does not take one ``datetime``.
@@ -286,8 +288,7 @@ class WorkflowFunction(Callee[P, R]):
         if self._run_tags:
             raise Invalid(f"the runs of the series {name!r} cannot have tags; call every() without with_tags()")
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
-        kind: Callable[..., Series] = CronSeries if isinstance(period, str) else Series
-        self._series[name] = kind(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
+        self._series[name] = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
 
     @overload
     def run(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
