@@ -74,9 +74,8 @@ test: ## run the quick tests of every package
 
 long: medium long-only ## run the medium and long tests too: half an hour
 
-# The benchmark's module would compile etcd and NATS once more, so `make bench-test` runs it under the detector.
 race: ## run the quick tests of every package under the race detector (SIZE=medium runs the medium tests)
-	@bash .ci/race $(filter-out tools/bench,$(MODULES))
+	@bash .ci/race
 
 fuzz: ## run every fuzz target for FUZZ_TIME (30s)
 	bash .ci/fuzz $(FUZZ_TIME)
@@ -168,9 +167,11 @@ medium: # run the quick and the medium tests
 long-only: # run the long tests, or those below the top FOLDERS, or those EXCEPT some
 	@bash .ci/test long
 
-bench-test: # run the benchmark briefly with every system, and its tests under the race detector
+race-modules: # run the nested modules that start goroutines under the race detector
+	@bash .ci/race $(MODULES)
+
+bench-test: # run the benchmark briefly with every system
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
-	CGO_ENABLED=1 $(GO) -C tools/bench test -race -tags pebblegozstd -vet=off -short -timeout $(TEST_TIMEOUT) -exec 'env CGO_ENABLED=0' ./...
 
 client-model: # play generated programs against the Go client for DURATION (10m)
 	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.time $(or $(DURATION),10m)
@@ -186,14 +187,12 @@ jepsen-short: # run jepsen with the committed seed
 # An interrupt lets jepsen clean up.
 AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after=20 240)
 
-tools-test: # test the programs in tools, and the S3 client against a server
+tools-test: # test the programs in tools, the S3 client against a server, and the example with PostgreSQL
+	$(GO) -C examples/postgres test -vet=off -short -parallel 4 ./...
 	$(GO) -C tools test -vet=off ./...
 	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
 
-# os/arch pairs that ./cmd/hawser must build for, without cgo.
-CROSS := darwin/arm64 windows/amd64
-
-source-check: # check that the modules are tidy, the generated code is current, and hawser compiles for other systems
+source-check: # check that the modules are tidy, and the generated code is current
 	$(GO) mod tidy -diff
 	@for module in $(MODULES); do (set -x; $(GO) -C $$module mod tidy -diff); done
 	$(GO) mod verify
@@ -204,6 +203,11 @@ source-check: # check that the modules are tidy, the generated code is current, 
 			{ echo "generated code under $$dir is out of date: run 'make proto' and commit the result"; exit 1; }; \
 	done; \
 	echo "generated code of $(words $(PROTOS)) .proto files is up to date"
+
+# os/arch pairs that ./cmd/hawser must build for, without cgo.
+CROSS := darwin/arm64 windows/amd64
+
+cross: # check that hawser compiles for other systems
 	@$(GO) -C tools build -o $(TOOLS_DIR)/crosscheck ./crosscheck
 	@for target in $(CROSS); do $(TOOLS_DIR)/crosscheck $$target ./cmd/hawser; done
 

@@ -5,7 +5,7 @@
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
-# The commit of the release from which `make operator` upgrades: 0.3.0.
+# The commit of the release from which `make operator` upgrades: 0.3.0, the last one with a lower feature level.
 RELEASED ?= 3e359e39
 
 jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
@@ -14,8 +14,9 @@ jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a
 jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must keep saving
 	$(GO) run ./jepsen -liveness
 
-sim: ## check the guarantees in virtual time, for SEEDS (120) minutes of faults
-	$(GO) run ./jepsen/sim -seed $(TEST_SEED) -seeds $(or $(SEEDS),120)
+sim: ## check the guarantees in virtual time: the saved cases, and SEEDS (120) minutes of faults, or new ones for MINUTES
+	$(GO) run ./jepsen/sim -cases jepsen/sim/cases.txt
+	$(GO) run ./jepsen/sim -seed $(TEST_SEED) $(if $(MINUTES),-soak $(MINUTES)m,-seeds $(or $(SEEDS),120))
 
 sim-mutants: ## have the simulator find the known defects
 	$(GO) run ./jepsen/sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
@@ -88,12 +89,6 @@ increments: ## measure the bytes of increments, their time with AGENTS (1000000)
 	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./fsm -args -increments.idle=$(or $(AGENTS),1000000)
 	$(GO) test -run '^$$' -bench '^BenchmarkIncrement_' -benchtime $(or $(ROUNDS),12)x -timeout 30m ./cluster -args \
 		-increments.clients=$(or $(CLIENTS),1) -increments.every=$(or $(EVERY),5s)
-
-restores: ## compare a node's CPU time for the restores of CLIENTS (16) with the last release, in ROUNDS (7) of DURATION (1s)
-	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
-	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	$(GO) test -count=1 -v -timeout 30m -run '^TestRestoreCosts$$' ./cmd/hawser -args -restores.previous="$$old/hawser" \
-		-restores.clients=$(or $(CLIENTS),16) -restores.rounds=$(or $(ROUNDS),7) -restores.duration=$(or $(DURATION),1s)
 
 large-store: ## save, restore, restart and catch up with a store of ten times a node's MEMORY (256 MiB; as root)
 	$(GO) test -count=1 -v -timeout 90m -run '^TestLargeStore$$' ./cmd/hawser -args -growth.memory=$(or $(MEMORY),256) \
