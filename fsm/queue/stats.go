@@ -162,29 +162,40 @@ type Backlog struct {
 	Oldest hawser.AgentID
 	Since  time.Time
 	// IsBusy is set if an agent is claimed in this queue or in another queue with the same name
-	// prefix.
+	// prefix. Under a prefix with a wake label, each worker serves only one topic, so only this
+	// queue counts.
 	IsBusy bool
 }
 
 // Overdue returns up to limit queues with an agent that has been due since the given time or longer.
 // It reads at most 100,000 queues. x must be a view.
 func (x Index) Overdue(since time.Time, limit int) (found []Backlog, err error) {
-	isBusy, left := map[ID]bool{}, maxCounted
+	isPrefixBusy, left := map[ID]bool{}, maxCounted
 	err = x.scanQueues("", "", func(of ID, q *queueRecord) (bool, error) {
 		if q.running > 0 {
-			isBusy[ID{Namespace: of.Namespace, Prefix: of.Prefix}] = true
+			isPrefixBusy[ID{Namespace: of.Namespace, Prefix: of.Prefix}] = true
 		}
 		first, err := x.firstAllowed(of, q, since.UnixNano())
 		if first.time != never && len(found) < limit {
-			found = append(found, Backlog{ID: of, Oldest: hawser.AgentID{Namespace: of.Namespace, Name: first.name}, Since: table.Unix(first.time)})
+			oldest := hawser.AgentID{Namespace: of.Namespace, Name: first.name}
+			found = append(found, Backlog{ID: of, Oldest: oldest, Since: table.Unix(first.time), IsBusy: q.running > 0})
 		}
 		left--
 		return left > 0, err
 	})
-	for i := range found {
-		found[i].IsBusy = isBusy[ID{Namespace: found[i].Namespace, Prefix: found[i].Prefix}]
+	if err != nil {
+		return nil, err
 	}
-	return found, err
+	for i, b := range found {
+		s, err := x.servedAbove(b.Oldest)
+		if err != nil {
+			return nil, err
+		}
+		if s == nil || s.prefix != b.Prefix || s.wakeLabel == "" {
+			found[i].IsBusy = isPrefixBusy[ID{Namespace: b.Namespace, Prefix: b.Prefix}]
+		}
+	}
+	return found, nil
 }
 
 // firstAllowed returns the first agent of a queue that is due by the time until. It skips up to

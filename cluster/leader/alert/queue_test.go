@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -51,6 +52,21 @@ func TestFinder_PrefixWithoutWorker(t *testing.T) {
 	l.hold(hawser.ResourceClaim, "chat/a")
 	l.after(queuePoll, 0)
 	l.after(alert.Poll, 0)
+}
+
+// Each topic of a job queue has its own workers, so a claim in one topic does not hide that another
+// topic has no worker. The topics of any other prefix share their workers.
+func TestFinder_TopicWithoutWorker(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	l.apply(&queue.Serve{Prefix: named("jobs"), WakeLabel: "due"})
+	for _, prefix := range []string{"graphs", "jobs"} {
+		l.save(prefix+"/a", "hawser.queue="+prefix, "hawser.topic=v1", "hawser.wake=0")
+		l.save(prefix+"/b", "hawser.queue="+prefix, "hawser.topic=v2", "hawser.wake=0")
+		l.save(prefix+"/c", "hawser.queue="+prefix, "hawser.topic=v2", "hawser.wake=0")
+		l.hold(hawser.ResourceClaim, prefix+"/b")
+	}
+	l.after(time.Second, 0)
+	l.after(alert.Poll, 1, `jobs/a worker-missing: no worker serves the topic "v1" of the prefix "jobs", so its due agents wait`)
 }
 
 // The Finder schedules no check for an agent that is in a queue, and does not scan all agents again

@@ -349,17 +349,27 @@ func (s *agentScan) checkServed(ctx context.Context, conn *client.Client) error 
 	return err
 }
 
-// addMissingWorkers adds a finding for each served queue that has had a due agent for runSilence. A
-// worker either claims a due agent at once, or is busy with other agents of the queue.
+// addMissingWorkers adds a finding for each queue of a served prefix that has had a due agent for
+// runSilence. A worker either claims a due agent at once, or is busy with other agents of the queue.
 func (s *agentScan) addMissingWorkers(queues []hawser.Queue) {
+	isServed := map[hawser.AgentID]bool{}
 	for _, q := range queues {
-		if !q.Served || q.OldestWait < runSilence || q.Running > 0 || q.WaitingWorkers > 0 {
+		if q.Served {
+			isServed[hawser.AgentID{Namespace: q.Namespace, Name: q.Prefix}] = true
+		}
+	}
+	for _, q := range queues {
+		id := hawser.AgentID{Namespace: q.Namespace, Name: q.Prefix}
+		if !isServed[id] || q.OldestWait < runSilence || q.Running > 0 || q.WaitingWorkers > 0 {
 			continue
 		}
-		id := hawser.AgentID{Namespace: q.Namespace, Name: q.Prefix}
+		queue, worker := fmt.Sprintf("the prefix %q", q.Prefix), "the program that calls serve for this prefix"
+		if q.Topic != "" {
+			queue, worker = fmt.Sprintf("the topic %q of %s", q.Topic, queue), "a worker for this topic, such as a server of this deployment"
+		}
 		d := newFinding("worker-missing", id.String(),
-			fmt.Sprintf("no worker serves the prefix %q, and its oldest due agent has waited for %s", q.Prefix, cmdutil.FormatDuration(q.OldestWait)))
-		d.Do = []string{"hawser queue list PREFIX   # shows the backlog; start the program that calls serve for this prefix"}
+			fmt.Sprintf("no worker serves %s, and its oldest due agent has waited for %s", queue, cmdutil.FormatDuration(q.OldestWait)))
+		d.Do = []string{"hawser queue list PREFIX   # shows the backlog; start " + worker}
 		s.add(d.fill("PREFIX", q.Prefix, s.namespaceFlags(id)...))
 	}
 }

@@ -172,3 +172,17 @@ func TestAgentScan_ServedWithoutWorker(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+// Claim: the doctor names the topic that has no worker, although another topic of the prefix has one.
+func TestAgentScan_TopicWithoutWorker(t *testing.T) {
+	s := &agentScan{counts: map[[2]string]int{}}
+	s.addMissingWorkers([]hawser.Queue{
+		{Namespace: "shop", Prefix: "langgraph", Topic: "graph", Due: 1, OldestWait: time.Minute},
+		{Namespace: "shop", Prefix: "workflow/queue", Served: true},
+		{Namespace: "shop", Prefix: "workflow/queue", Topic: "v1", Due: 1, OldestWait: time.Minute},
+		{Namespace: "shop", Prefix: "workflow/queue", Topic: "v2", Due: 1, OldestWait: time.Minute, Running: 1},
+	})
+	if found := s.findings(); len(found) != 1 || !strings.Contains(fmt.Sprint(found[0]), `the topic "v1" of the prefix "workflow/queue"`) {
+		t.Errorf("%+v", found)
+	}
+}
