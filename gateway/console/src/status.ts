@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Derives the status of a LangGraph thread or a durable run from the labels of its newest version.
+// Derives the status of a LangGraph thread or a run from the labels of its newest version.
 
 import type { Agent } from "./api";
 import { checkpointType } from "./checkpoint";
@@ -10,6 +10,19 @@ import { oldQuestionKind } from "./old-texts";
 export const statuses = ["running", "waiting", "failed", "crashed", "done"] as const;
 
 export type Status = (typeof statuses)[number];
+
+const workflowSdkStatuses = new Map<string, Status>([
+  ["pending", "running"],
+  ["running", "running"],
+  ["completed", "done"],
+  ["failed", "failed"],
+  ["cancelled", "failed"],
+]);
+
+/** Reports whether an agent stores a run of the Workflow SDK, under any prefix. */
+function isWorkflowSdkRun({ agent, version }: Agent): boolean {
+  return version?.content_type === "application/jsonl" && "workflow" in version.labels && parentOf(agent).endsWith("/runs");
+}
 
 /** Reports whether an agent stores a LangGraph thread or one of its subgraphs. */
 export function isThread({ version }: Agent): boolean {
@@ -38,6 +51,7 @@ export function statusOf(agent: Agent): Status | undefined {
     if ("hawser.asks" in labels || "answered" in labels || labels.status === "waiting") return "waiting";
     return labels.status === "failed" || labels.status === "cancelled" || "hawser.crashed" in labels ? "failed" : "done";
   }
+  if (isWorkflowSdkRun(agent)) return labels.waiting ? "waiting" : workflowSdkStatuses.get(labels.status ?? "");
   if (!agent.agent.startsWith("runs/")) return undefined;
   switch (labels.run) {
     case "open":

@@ -242,6 +242,19 @@ test("the status of a durable run", () => {
   assert.equal(status({}), undefined);
 });
 
+test("the status of a run of the Workflow SDK", () => {
+  const status = (labels: Record<string, string>, agent = "shop/runs/wrun_1") => {
+    const all: Record<string, string> = { workflow: "order", ...labels };
+    return statusOf({ agent, version: { labels: all, content_type: "application/jsonl" } } as Agent);
+  };
+  assert.deepEqual(
+    ["pending", "running", "completed", "failed", "cancelled"].map((name) => status({ status: name })),
+    ["running", "running", "done", "failed", "failed"],
+  );
+  assert.equal(status({ status: "running", waiting: "true" }), "waiting");
+  assert.equal(status({ status: "running" }, "shop/sessions/1"), undefined);
+});
+
 // Claim: an approval has a readable headline, also if a saver of 0.2.0 has stored cut-off JSON.
 test("the headline of an approval", async () => {
   await saveThread(hawser, "old", '{"action_requests": [{"name": "pay", "args": {"to…', []);
