@@ -138,12 +138,16 @@ def test_the_schedule_that_survives_a_rollback_is_recorded_again(week):
 
 
 @pytest.mark.parametrize("catch_up", [False, True])
-@pytest.mark.parametrize("ending", ["worker", "deletion", "deletion before the first run"])
+@pytest.mark.parametrize("ending", ["worker", "worker before an outage", "deletion", "deletion before the first run"])
 def test_a_series_that_is_added_again_begins_with_the_next_period(week, ending, catch_up):
     has_run = ending != "deletion before the first run"
     week.work_until("Mon 15:00" if has_run else "Mon 01:00", "0 9 * * *", catch_up=catch_up)
     if ending == "worker":
         week.work_until("Thu 15:00", None)
+    elif ending == "worker before an outage":
+        with week.worker(None):
+            until(lambda: "hawser.finished" in week.kit.agent("runs/.series/n").show().version.labels)
+        week.go_to("Thu 15:00")
     else:
         week.kit.agent("runs/.series/n").delete()
         week.go_to("Thu 15:00")

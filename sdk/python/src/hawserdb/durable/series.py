@@ -122,7 +122,8 @@ class Series:
             self.schedule = self.schedule.anchored(record.until)
         text = self.schedule.text
         if self._had_ended(record, timer):
-            return replace(record, pending=None, schedules=(Deployed(self._running_since, text),))
+            last_run = record.pending or record.last_run  # the pending run may have been started
+            return replace(record, pending=None, last_run=last_run, schedules=(Deployed(self._running_since, text),))
         if not record.schedules or record.schedules[-1].since > now + AHEAD:
             return replace(record, schedules=self._first_schedules(record, timer.wake))
         if self._is_starting and record.schedules[-1].text != text:

@@ -16,7 +16,7 @@ import functools
 import hashlib
 import threading
 import urllib.parse
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 
 from .._base.errors import Busy, HawserError, NotFound, OwnershipLost
 from .._base.version import FINISHED, Version
@@ -43,9 +43,8 @@ class SeriesTimer:
         self._hawser, self._workflow, self._is_stopped = hawser, workflow, is_stopped
         self.series = copy.copy(series)  # the declaration may outlive this worker and its cluster
         self.name = TIMERS + series.name
-        self._locks = LOCKS + urllib.parse.quote(series.name, safe="", errors="replace")[:LENGTH]
         definition = f"{workflow.full_name} {series.schedule.identity}"
-        self.lock = f"{self._locks}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
+        self.lock = f"{_lock_prefix(series.name)}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
         """The lock that the workers with this definition of the series share."""
         self._topic = TAGS[0] + workflow.full_name  # as in 0.3.0, so that its workers share the timer
         self._advancing = threading.Lock()  # guards the series
@@ -105,10 +104,9 @@ class SeriesTimer:
     def _is_only_definition(self) -> bool:
         """Report whether no running worker has another definition of the series."""
         try:
-            held = self._hawser.call("GET", "locks", query={"prefix": self._locks}).json()["holdings"]
+            return _held_locks(self._hawser, self.series.name) == [self.lock]
         except HawserError:  # the next advance asks again
             return False
-        return [lock["name"] for lock in held] == [self.lock]
 
     def _now(self) -> datetime.datetime:
         return datetime.datetime.fromtimestamp(self._hawser._clock.read(), UTC)
@@ -130,6 +128,34 @@ class SeriesTimer:
             self._set(own, due)
             return True
         return False
+
+
+def end(timer: Owned) -> None:
+    """End a series. Any worker that has the series sets the timer again."""
+    timer.save({}, labels={FINISHED: "true"})
+
+
+def end_removed(hawser: Hawser, workflows: Sequence[AnyWorkflow]) -> None:
+    """End the series of some workflows that neither those workflows nor a running worker declare.
+
+    Without this, a series would end only when its timer is due, and an outage before that time would count as its downtime.
+    """
+    topics = {name for workflow in workflows for name in workflow._names}
+    declared = {name for workflow in workflows for name in workflow._series}
+    for timer in hawser.agents(TIMERS.removesuffix("/")):
+        name = timer.name.removeprefix(TIMERS)
+        if timer.version and timer.version.labels.get(TOPIC) in topics and name not in declared and not _held_locks(hawser, name):
+            with contextlib.suppress(Busy, OwnershipLost), hawser.agent(timer.name).claim(timeout=0) as own:
+                end(own)
+
+
+def _lock_prefix(series: str) -> str:
+    return LOCKS + urllib.parse.quote(series, safe="", errors="replace")[:LENGTH]
+
+
+def _held_locks(hawser: Hawser, series: str) -> list[str]:
+    """Return one lock for each definition of a series that a running worker has."""
+    return [lock["name"] for lock in hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)}).json()["holdings"]]
 
 
 def _state_of(version: Version | None) -> TimerState:

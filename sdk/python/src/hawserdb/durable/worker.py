@@ -14,7 +14,6 @@ from concurrent.futures import Future
 
 from .._base.errors import HawserError, Invalid, OwnershipLost
 from .._base.monotonic import now
-from .._base.version import FINISHED
 from .._client.client import Hawser
 from .._codec import state as _state
 from .._engine import kinds
@@ -35,7 +34,7 @@ from .loops import is_held_back, run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters
 from .presence import Presence
-from .series_timer import TIMERS, SeriesTimer
+from .series_timer import TIMERS, SeriesTimer, end, end_removed
 from .stopped import Stopped
 from .workflow import AnyWorkflow
 
@@ -140,6 +139,7 @@ class Worker:
                 logged[job] = kind
 
         try:
+            attempt("end its removed series", lambda: end_removed(self._hawser, self._workflows))
             while not self._stopped.is_set():
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
@@ -217,12 +217,12 @@ class Worker:
             postpone(grant.own, max(_backoff(grant), PAUSE))
 
     def _fire_timer(self, job: Job, grant: Grant) -> None:
-        """Start the due runs of a series. Finish the timer of an unknown series; any worker that has the series sets it again."""
+        """Start the due runs of a series, or end a series that this worker lacks."""
         for timer in self._timers:
             if timer.name == job.name:
                 timer.fire(grant)
                 return
-        grant.own.save({}, labels={FINISHED: "true"})
+        end(grant.own)
 
     def _continue(self, job: Job, grant: Grant) -> float:
         """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
