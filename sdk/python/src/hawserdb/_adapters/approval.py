@@ -1,18 +1,192 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Describes a tool call that needs approval, in the same form for all adapters."""
+"""Asks a person about tool calls, in the same way for all adapters.
+
+A framework evaluates its approval rule again in each replay, and the result may differ. So the journal takes precedence
+over the rule: a call with a recorded question gets that question, and a call that ran without a question gets none.
+
+The entry of a question in the run's field ``asked`` identifies the call:
+
+    call      a digest of the tool's name and the call's id
+    repeats   the number of earlier steps with that name and id, because some models reuse their ids
+"""
 
 from __future__ import annotations
 
+import collections
 import contextlib
+import dataclasses
+import enum
 import json
+import weakref
+from collections.abc import Iterator, Sequence
 from typing import Any
 
+from .._codec.values import printable
+from .._engine.journal import Record, has_outcome, name_of_question, short_digest
+from .._engine.questions import text_in_step
+from ..durable import AsyncRun, Run
+from .old_texts import names_call
 
-def tool_call(tool: str | None, arguments: Any, call_id: str | None) -> dict[str, Any]:
-    """Return the data of the question about a call. Arguments that are JSON text are parsed."""
-    if isinstance(arguments, str):
-        with contextlib.suppress(ValueError, RecursionError):
+YES, NO = "yes", "no"
+
+
+class Recorded(enum.Enum):
+    """What the journal contains for a tool call."""
+
+    NOTHING = enum.auto()
+    """The framework's rule decides whether the call needs an approval."""
+    QUESTION = enum.auto()
+    """The call needs an approval."""
+    OUTCOME = enum.auto()
+    """The call has run without an approval, and needs none."""
+
+
+@dataclasses.dataclass(frozen=True)
+class ToolCall:
+    """A call that a model has requested."""
+
+    tool: str | None
+    id: str | None
+    keys: Sequence[str]
+    """The keys of the steps with which the call can begin."""
+    arguments: str | None = None
+    """The arguments as the question shows them, usually JSON."""
+    agent: str | None = None
+    """The name of the agent, if the question shows it."""
+
+    @property
+    def question(self) -> str:
+        """The text of the question. It identifies recorded questions, so it must never change."""
+        subject = "The agent" if self.agent is None else f"Agent {self.agent!r}"
+        return printable(f"{subject} wants to call {self.tool} with {self.arguments} ({self.id}). Allow it?")
+
+    @property
+    def data(self) -> dict[str, Any]:
+        """The data of the question, for readers of the output stream."""
+        arguments: Any = self.arguments
+        with contextlib.suppress(TypeError, ValueError, RecursionError):
             arguments = json.loads(arguments)
-    return {"tool": tool, "arguments": arguments, "call_id": call_id}
+        return {"tool": self.tool, "arguments": arguments, "call_id": self.id}
+
+    @property
+    def digest(self) -> str:
+        """The digest of the tool's name and the call's id."""
+        return short_digest(f"{self.tool} {self.id}")
+
+
+@dataclasses.dataclass
+class _Progress:
+    """The questions about tool calls that a replay has reached in one scope."""
+
+    counts: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)  # by text without a number
+    reached: set[str] = dataclasses.field(default_factory=set)
+
+
+_progress: weakref.WeakKeyDictionary[object, _Progress] = weakref.WeakKeyDictionary()
+
+
+class Approvals:
+    """The approvals in the caller's scope, which is the workflow or the step around the agent."""
+
+    def __init__(self, run: Run | AsyncRun) -> None:
+        self._run = run.sync if isinstance(run, AsyncRun) else run
+        self._scope, self._journal = self._run._execution.scope(), self._run._execution.journal
+        with self._journal.changing:
+            self._progress = _progress.setdefault(self._scope, _Progress())
+
+    def recorded(self, call: ToolCall) -> Recorded:
+        """Return what the journal contains for a call. A question counts even if a deploy has changed the arguments."""
+        with self._journal.changing:
+            waiting = [text for text in self._journal.questions if self._belongs_to(text, call)]
+            if not self._has_run(call):
+                return Recorded.QUESTION if waiting or self._repeats_refusal(call) else Recorded.NOTHING
+            if any(self._is_identified(text) or self._answer_to(text) == YES for text in waiting):
+                return Recorded.QUESTION
+            # An old refusal and an outcome may belong to two calls with one id. Either way, no tool is called.
+            return Recorded.NOTHING if waiting else Recorded.OUTCOME
+
+    def allows(self, call: ToolCall) -> bool:
+        """Report whether a call may run. The run stops until a person has answered."""
+        if (is_allowed := self._decided(call)) is not None:
+            return is_allowed
+        with self._asking(call):
+            return bool(self._run.ask(call.question, choices=[YES, NO], data=call.data) == YES)
+
+    async def aallows(self, call: ToolCall) -> bool:
+        """Do what :meth:`allows` does, in a coroutine workflow."""
+        if (is_allowed := self._decided(call)) is not None:
+            return is_allowed
+        with self._asking(call):
+            return bool(await AsyncRun(self._run).ask(call.question, choices=[YES, NO], data=call.data) == YES)
+
+    def next_record(self, key: str) -> Record:
+        """Return the record that the next step with a key will take, or an empty record."""
+        count, key = self._uses_of(key), self._scope.prefix + key
+        return self._journal.step(f"{key} #{count + 1}" if count else key) or {}
+
+    def _decided(self, call: ToolCall) -> bool | None:
+        """Return whether a call may run, or None if its next question decides that."""
+        with self._journal.changing:
+            text = self._next_question(call)
+            if text in self._journal.questions and self._belongs_to(text, call):
+                return None
+            if self._has_run(call):
+                return True
+            return False if self._repeats_refusal(call) else None
+
+    @contextlib.contextmanager
+    def _asking(self, call: ToolCall) -> Iterator[None]:
+        """Count the question that the block asks, and identify its call if the question is new."""
+        with self._journal.changing:
+            text = self._next_question(call)
+            is_new = text not in self._journal.questions
+            self._progress.counts[call.question] += 1
+            self._progress.reached.add(text)
+        try:
+            yield
+        finally:
+            with self._journal.changing:
+                if is_new and name_of_question(text) in self._journal.about.get("asked", ()):  # formats before 4 have no entries
+                    self._journal.note_asked(name_of_question(text), {"call": call.digest, "repeats": self._repeats(call)})
+
+    def _next_question(self, call: ToolCall) -> str:
+        """Return the text under which the journal keeps the next question about a call."""
+        return self._question_number(call, self._progress.counts[call.question] + 1)
+
+    def _question_number(self, call: ToolCall, number: int) -> str:
+        return text_in_step(self._journal, f"{call.question} #{number}" if number > 1 else call.question, self._scope.outer)
+
+    def _belongs_to(self, text: str, call: ToolCall) -> bool:
+        """Report whether a recorded question is about a call, and the replay has not reached that question."""
+        entry = self._entry(text)
+        if text in self._progress.reached or (entry and entry.get("step", "") != self._scope.outer):
+            return False
+        if "call" not in entry:
+            return names_call(text, call.tool, call.id)
+        return bool(entry["call"] == call.digest and entry["repeats"] <= self._repeats(call))
+
+    def _repeats_refusal(self, call: ToolCall) -> bool:
+        """Report whether a call equals a refused call. The adapter for OpenAI, which names the agent, asks again instead."""
+        last = self._question_number(call, self._progress.counts[call.question])
+        return call.agent is None and last in self._progress.reached and self._answer_to(last) == NO
+
+    def _has_run(self, call: ToolCall) -> bool:
+        return any(has_outcome(self.next_record(key)) for key in call.keys)
+
+    def _repeats(self, call: ToolCall) -> int:
+        return sum(map(self._uses_of, call.keys))
+
+    def _uses_of(self, key: str) -> int:
+        return self._scope.seen.get(self._scope.prefix + key, (0, ""))[0]
+
+    def _entry(self, text: str) -> Record:
+        entry: Record = self._journal.about.get("asked", {}).get(name_of_question(text), {})
+        return entry
+
+    def _is_identified(self, text: str) -> bool:
+        return "call" in self._entry(text)
+
+    def _answer_to(self, text: str) -> object:
+        return self._journal.questions.get(text, {}).get("answer")

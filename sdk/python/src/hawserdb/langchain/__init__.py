@@ -16,7 +16,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
-from .._adapters.approval import tool_call
+from .._adapters.approval import Approvals, Recorded, ToolCall
 from .._adapters.context import TrackedStep, ignores_instructions
 from .._adapters.text_stream import StepText
 from .._base.extra import extra
@@ -65,6 +65,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent", stream: bool = False) -> None:
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
         self._counts: collections.Counter[str] = collections.Counter()
+        self._decisions: dict[tuple[int, str, str], bool] = {}  # whether each call that needs an approval may run
         self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
         token = secrets.token_hex(8)
@@ -97,9 +98,12 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
-        if request.tool_call["name"] in self._ask and not self._sync._allows(*_question(request)):
+        run, decision = self._sync, self._decision_key(request)
+        if self._must_ask(request):
+            self._decisions[decision] = Approvals(run).allows(_call_of(request))
+        if not self._decisions.get(decision, True):
             return _refusal(request)
-        step = self._tracked(self._sync, f"tool {request.tool_call['name']!r}", request)
+        step = self._tracked(run, f"tool {request.tool_call['name']!r}", request)
         return _result(step.call(_key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]))
 
     async def awrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Awaitable[Result]]) -> Result:
@@ -108,10 +112,25 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def call(_: Any) -> Any:
             return _plain(await handler(request))
 
-        if request.tool_call["name"] in self._ask and not self._async.sync._allows(*_question(request)):
+        run, decision = self._async, self._decision_key(request)
+        if self._must_ask(request):
+            self._decisions[decision] = await Approvals(run).aallows(_call_of(request))
+        if not self._decisions.get(decision, True):
             return _refusal(request)
-        step = self._tracked(self._async, f"tool {request.tool_call['name']!r}", request)
+        step = self._tracked(run, f"tool {request.tool_call['name']!r}", request)
         return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
+
+    def _must_ask(self, request: ToolCallRequest) -> bool:
+        """Report whether a call needs a decision. A call that other middleware retries keeps its decision."""
+        if self._decision_key(request) in self._decisions:
+            return False
+        if request.tool_call["name"] in self._ask:
+            return True
+        call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
+        return Approvals(self._run).recorded(call) is Recorded.QUESTION
+
+    def _decision_key(self, request: ToolCallRequest) -> tuple[int, str, str]:
+        return self._counts["answer"], _key(request), repr(request.tool_call["args"])
 
     def _streaming(self) -> contextlib.AbstractContextManager[None]:
         """Return a block in which chat models stream to the caller's step, if that was requested."""
@@ -231,10 +250,9 @@ def _key(request: ToolCallRequest) -> str:
     return f"{request.tool_call['name']} {request.tool_call['id']}"
 
 
-def _question(request: ToolCallRequest) -> tuple[str, dict[str, Any]]:
+def _call_of(request: ToolCallRequest) -> ToolCall:
     call = request.tool_call
-    text = f"The agent wants to call {call['name']} with {json.dumps(call['args'])} ({call['id']}). Allow it?"
-    return text, tool_call(call["name"], call["args"], call["id"])
+    return ToolCall(call["name"], call["id"], [_key(request)], json.dumps(call["args"]))
 
 
 def _refusal(request: ToolCallRequest) -> ToolMessage:

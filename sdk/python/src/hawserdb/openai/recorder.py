@@ -8,7 +8,7 @@ from __future__ import annotations
 import dataclasses
 from typing import Any
 
-from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, Tool
+from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, Tool, ToolApprovalItem
 from agents.tool_context import ToolContext
 
 from . import compat, tools
@@ -48,6 +48,18 @@ class Recorder:
             compat.with_methods(clone, get_mcp_tools=get_mcp_tools)
         return self._agents[id(agent)][1]
 
+    def keys_of(self, item: ToolApprovalItem) -> list[str]:
+        """Return the keys of the steps with which an interrupted call can begin. Its agent may be used as a tool."""
+        if id(item.agent) in self._agents and self._agents[id(item.agent)][1] is item.agent:
+            return self._steps.keys_of(item.name, item.call_id)
+        return [key for inner in self._inner.values() for key in inner.keys_of(item)]
+
+    def close(self) -> None:
+        """Restore the approval rules of tools that are not copies, such as those of a sandbox."""
+        self._steps.overrides.restore()
+        for inner in self._inner.values():
+            inner.close()
+
     def _handoff(self, handoff: Handoff[Any, Any]) -> Handoff[Any, Any]:
         async def invoke(context: Any, arguments: str) -> Agent[Any]:
             return self.agent(await handoff.on_invoke_handoff(context, arguments))
@@ -67,9 +79,10 @@ class Recorder:
     def _agent_tool(self, tool: FunctionTool, agent: Agent[Any]) -> FunctionTool:
         """Return the copy of an agent tool. Its call is not a step, because the SDK calls it again after each approval."""
         run, as_one_step = self._steps.run, tools.function_tool(self._steps, tool)
+        self._steps.inner_agents[tool.name] = agent.name
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
-            key = f"{self._steps.outer}{tool.name} {context.tool_call_id}"
+            key = self._steps.tool_key(tool.name, context.tool_call_id)
             if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # recorded by 0.1.0
                 result = await as_one_step.on_invoke_tool(context, arguments)
                 if result is not None or run.sync._is_in_old_part():  # otherwise the agent had stopped for an approval

@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from agents import Agent, RunConfig, Runner, RunResult, RunResultStreaming, RunState, StreamEvent, TResponseInputItem
 
-from .._adapters.approval import tool_call
+from .._adapters.approval import Approvals, ToolCall
 from ..durable import AsyncRun
 from .recorder import Recorder
 from .steps import Steps
@@ -41,7 +41,7 @@ async def run_agent(
             result = await Runner.run(recorder.agent(agent), begin, **recorder.options(kwargs))
             if not result.interruptions:
                 return result
-            begin = await _ask(run, result)
+            begin = await _ask(run, recorder, result)
 
 
 def run_agent_streamed(
@@ -64,7 +64,7 @@ def run_agent_streamed(
                 yield result
                 if not result.interruptions:
                     return
-                begin = await _ask(run, result)
+                begin = await _ask(run, recorder, result)
 
     return StreamedRun(results())
 
@@ -95,13 +95,14 @@ class StreamedRun:
 async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] | None, stream: bool) -> AsyncIterator[Recorder]:
     config = given if isinstance(given, RunConfig) else RunConfig(**given or {})
     try:
-        yield Recorder(Steps(run, key, stream=stream), config)
+        with contextlib.closing(Recorder(Steps(run, key, stream=stream), config)) as recorder:
+            yield recorder
     finally:
         if config is not given and "model_provider" not in cast("dict[str, Any]", given or {}):
             await config.model_provider.aclose()
 
 
-async def _ask(run: AsyncRun, result: RunResult | RunResultStreaming) -> RunState[Any]:
+async def _ask(run: AsyncRun, recorder: Recorder, result: RunResult | RunResultStreaming) -> RunState[Any]:
     """Ask a person about each tool call that needs an approval, and return the state from which the agent resumes."""
     state = result.to_state()
     for item in result.interruptions:
@@ -109,8 +110,7 @@ async def _ask(run: AsyncRun, result: RunResult | RunResultStreaming) -> RunStat
         if arguments is None and not run.sync._execution.journal.is_old:  # old runs identify their questions by the text
             call = item.raw_item if isinstance(item.raw_item, dict) else item.raw_item.model_dump(mode="json", exclude_none=True)
             arguments = json.dumps(next((call[name] for name in ("action", "operation", "operations") if name in call), None))
-        question = f"Agent {item.agent.name!r} wants to call {item.name} with {arguments} ({item.call_id}). Allow it?"
-        if await run.ask(question, choices=["yes", "no"], data=tool_call(item.name, arguments, item.call_id)) == "yes":
+        if await Approvals(run).aallows(ToolCall(item.name, item.call_id, recorder.keys_of(item), arguments, item.agent.name)):
             state.approve(item)
         else:
             state.reject(item)

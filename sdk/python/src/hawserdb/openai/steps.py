@@ -9,10 +9,10 @@ import asyncio
 import collections
 import copy
 import inspect
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
-from agents import Model, ModelResponse, RunContextWrapper, TResponseInputItem
+from agents import Model, ModelResponse, RunContextWrapper, Tool, TResponseInputItem
 from agents.items import TResponseOutputItem, TResponseStreamEvent
 from pydantic import TypeAdapter
 
@@ -20,6 +20,7 @@ from .._adapters.context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
 from ..durable.policy import Policy
 from . import compat
+from .approvals import Overrides
 from .stream import collect, write_text
 
 ANSWER = TypeAdapter(ModelResponse)
@@ -36,11 +37,29 @@ class Steps:
         self.stream = stream  # whether the text of responses goes to the run's output stream
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
+        self.inner_agents: dict[str, str] = {}  # the names of the agents that are used as tools, by the name of the tool
+        self.overrides = Overrides(run, self.keys_of)
+
+    def tool_key(self, tool: str | None, call_id: str | None) -> str:
+        """Return the key of the step of a tool call."""
+        return f"{self.outer}{tool} {call_id}"
+
+    def keys_of(self, tool: str | None, call_id: str | None) -> list[str]:
+        """Return the keys of the steps with which a tool call can begin. An agent that is a tool begins with its model."""
+        key = self.tool_key(tool, call_id)
+        if tool not in self.inner_agents:
+            return [key]
+        return [key, *(f"{key} / {self.inner_agents[tool]}: {kind} 1" for kind in ("answer", "streamed answer"))]
+
+    def peek(self, kind: str) -> str:
+        """Return the key that :meth:`next` will return."""
+        return f"{self._key}: {kind} {self._counts[kind] + 1}"
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind."""
+        key = self.peek(kind)
         self._counts[kind] += 1
-        return f"{self._key}: {kind} {self._counts[kind]}"
+        return key
 
     async def tracked(self, label: str, key: str, call: Callable[..., Awaitable[Any]], *args: Any, **policy: Any) -> Any:
         """Return the result of a step that can change the context."""
@@ -82,7 +101,9 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
+        steps.overrides.restore()
         record = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
+        steps.overrides.apply(_tools_in(args, kwargs), record["output"])
         answer = ANSWER.validate_python({**record, "output": []})
         answer.output = [compat.restore(TResponseOutputItem, item) for item in record["output"]]
         return answer
@@ -102,6 +123,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
                     live.put_nowait(event)
             return events
 
+        steps.overrides.restore()
         step = asyncio.ensure_future(
             steps.run.step(steps.next("streamed answer"), ask, *steps.compared(system_instructions, input))
         )
@@ -110,6 +132,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
         try:
             while (event := await live.get()) is not None:
                 yield event
+            steps.overrides.apply(_tools_in(args, kwargs), _output_of(step.result()))
             for event in step.result():
                 if not is_live or event["type"] == "response.completed":
                     yield compat.restore(TResponseStreamEvent, event)
@@ -118,6 +141,18 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
     # The copy keeps its class, by which the SDK chooses settings.
     return compat.with_methods(copy.copy(model), get_response=get_response, stream_response=stream_response)
+
+
+def _tools_in(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Sequence[Tool]:
+    """Return the tools in the arguments that follow the input of a model's method."""
+    tools: Sequence[Tool] = args[1] if len(args) > 1 else kwargs.get("tools", ())
+    return tools
+
+
+def _output_of(events: list[Any]) -> list[Any]:
+    """Return the output items of a recorded stream. Some models omit them from the last event."""
+    completed = [event["response"].get("output") for event in events if event["type"] == "response.completed"]
+    return next(filter(None, completed), [event["item"] for event in events if event["type"] == "response.output_item.done"])
 
 
 def _paired(items: Any) -> Any:

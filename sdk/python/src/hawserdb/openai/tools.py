@@ -19,6 +19,7 @@ from agents import (
     ComputerTool,
     CustomTool,
     FunctionTool,
+    HostedMCPTool,
     LocalShellTool,
     ShellTool,
     Tool,
@@ -28,6 +29,7 @@ from agents.tool_context import ToolContext
 from .._base.errors import Invalid
 from .._codec import state as _state
 from . import compat
+from .approvals import follow_journal
 from .steps import Steps, awaited
 
 FAILED = "hawser.failed"  # the only key of a result that holds the SDK's error text, to which no output schema applies
@@ -43,7 +45,7 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
                 return {FAILED: output}
             return output if tool.output_json_schema is not None else _kept(output)
 
-        key = f"{steps.outer}{tool.name} {context.tool_call_id}"
+        key = steps.tool_key(tool.name, context.tool_call_id)
         retries = None if tool.timeout_seconds is None else 0
         output = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
         if isinstance(output, dict) and FAILED in output:
@@ -66,25 +68,28 @@ def _kept(result: Any) -> Any:
 
 
 def native_tool(steps: Steps, tool: Tool) -> Tool:
-    """Return the copy of a tool other than a function tool, or the tool itself if OpenAI hosts it.
+    """Return the copy of a tool other than a function tool, or the tool itself if OpenAI hosts it and it needs no approvals.
 
     Errors of these tools are not retried: the SDK reports them to the model, or ends the run.
     """
 
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
-        return steps.added(f"tool {tool.name!r}", f"{steps.outer}{tool.name} {call_id}", lambda: call(*args), asked, retries=0)
+        return steps.added(f"tool {tool.name!r}", steps.tool_key(tool.name, call_id), lambda: call(*args), asked, retries=0)
 
     if isinstance(tool, ComputerTool):
         return dataclasses.replace(tool, computer=_provider(steps, tool.computer))
     clone: Any = copy.copy(tool)
     if isinstance(tool, (ShellTool, LocalShellTool)) and (execute := tool.executor):
         clone.executor = lambda request: step(execute, request, call_id=request.data.call_id, asked=request.data.action)
+        if isinstance(tool, ShellTool):
+            follow_journal(steps.run, clone, lambda _, call_id: steps.tool_key(tool.name, call_id))
     elif isinstance(tool, CustomTool):
         invoke = tool.on_invoke_tool
         clone.on_invoke_tool = lambda context, text: step(invoke, context, text, call_id=context.tool_call_id, asked=text)
     elif isinstance(tool, ApplyPatchTool):
         clone.editor = _Editor(steps, tool.editor)
-    else:
+        follow_journal(steps.run, clone, lambda operation, _: steps.peek(f"{operation.type} {operation.path}"))
+    elif not isinstance(tool, HostedMCPTool):
         return tool
     return clone  # type: ignore[no-any-return]
 

@@ -16,6 +16,7 @@ from typing import Any
 
 from pydantic import TypeAdapter
 from pydantic_ai import (
+    ApprovalRequired,
     DeferredToolRequests,
     DeferredToolResults,
     ModelResponse,
@@ -28,6 +29,7 @@ from pydantic_ai import (
     TextPartDelta,
     ToolCallPart,
     ToolDefinition,
+    ToolDenied,
     ToolFailed,
     ToolReturn,
 )
@@ -40,8 +42,9 @@ from pydantic_ai.durable_exec import (
 )
 from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
 
-from .._adapters.approval import tool_call
+from .._adapters.approval import Approvals, Recorded, ToolCall
 from ..durable import AsyncRun
+from ..durable.failure import unpack_error
 from ..durable.run import current
 from . import compat
 from .changes import Changes, note, replay
@@ -167,11 +170,25 @@ class HawserDurability(compat._Durability):
         """Return the recorded result, or call the tool. Errors that the tool reports to the model are recorded too."""
         if not self.in_durable_context:
             return await handler(args)
+        steps = self._current()
+        if call.tool_call_id not in steps.decided and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION:
+            steps.has_overruled = True
+            if not ctx.tool_call_approved:
+                raise ApprovalRequired
+            if not await self._allows(ctx, call):  # another capability has approved the call
+                return ToolDenied()
+        try:
+            return await self._call_tool(ctx, call, lambda: handler(args))
+        except ApprovalRequired:
+            steps.deferred.add(call.tool_call_id)
+            raise
+
+    async def _call_tool(self, ctx: RunContext[Any], call: ToolCallPart, tool: Callable[[], Awaitable[Any]]) -> Any:
         raised: list[BaseException] = []
 
         async def run() -> Any:
             try:
-                result = await handler(args)
+                result = await tool()
             except ToolRetryError as error:
                 content = error.tool_retry.content
                 return {"retry": content if isinstance(content, str) else str(error)}
@@ -184,7 +201,7 @@ class HawserDurability(compat._Durability):
             changes = Changes(ctx, with_history=False)
             return await outcome_of(run(), raised) | changes.end()
 
-        steps, key = self._current(), f"{call.tool_name} {call.tool_call_id}"
+        steps, key = self._current(), _key_of(call)
         outcome, is_replayed = await steps.step(
             ctx, steps.tracked(f"tool {call.tool_name!r}", ctx), key, noted, call.args_as_dict()
         )
@@ -206,10 +223,40 @@ class HawserDurability(compat._Durability):
             return None
         results = DeferredToolResults()
         for call in requests.approvals:
-            question = f"The agent wants to call {call.tool_name} with {call.args_as_json_str()} ({call.tool_call_id}). Allow it?"
-            data = tool_call(call.tool_name, call.args_as_json_str(), call.tool_call_id)
-            results.approvals[call.tool_call_id] = self._current().run.sync._allows(question, data)
+            results.approvals[call.tool_call_id] = await self._allows(ctx, call)
         return results
+
+    async def _allows(self, ctx: RunContext[Any], call: ToolCallPart) -> bool:
+        """Report whether a call may run, and ask a person unless the call has already run."""
+        steps = self._current()
+        approvals = Approvals(steps.run)
+        if call.tool_call_id not in steps.deferred and _is_deferral(approvals.next_record(_key_of(call)).get("result")):
+            steps.has_overruled = True
+            with contextlib.suppress(ApprovalRequired):  # the tool itself requested the approval before a deploy
+                await self._call_tool(ctx, call, _require_approval)
+        steps.decided.add(call.tool_call_id)
+        if approvals.recorded(_call_of(call)) is Recorded.OUTCOME:
+            steps.has_overruled = True
+        else:
+            steps.asked.add(call.tool_call_id)
+        return await approvals.aallows(_call_of(call))
+
+
+def _key_of(call: ToolCallPart) -> str:
+    return f"{call.tool_name} {call.tool_call_id}"
+
+
+def _call_of(call: ToolCallPart) -> ToolCall:
+    return ToolCall(call.tool_name, call.tool_call_id, [_key_of(call)], call.args_as_json_str())
+
+
+def _is_deferral(result: object) -> bool:
+    """Report whether the recorded result of a tool is its request for an approval."""
+    return isinstance(result, dict) and "raised" in result and isinstance(unpack_error(result["raised"]), ApprovalRequired)
+
+
+async def _require_approval() -> None:
+    raise ApprovalRequired
 
 
 class _Backend(JournalCallableOperationBackend[None]):

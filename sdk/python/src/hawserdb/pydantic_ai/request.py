@@ -16,11 +16,13 @@ from typing import Any
 from pydantic import TypeAdapter
 from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelRequest, TextPart
 
+from .._adapters.approval import Approvals
 from .._adapters.context import ignores_instructions
 from .._adapters.text_stream import StepText
 from ..durable.policy import Policy
 from . import compat
 from .changes import Changes, History, replay, stable_parts, without_instructions
+from .order import asked_last, result_ids, sort_results
 from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
@@ -33,12 +35,26 @@ class Request:
 
     def __init__(self, steps: Steps, ctx: RunContext[Any], request_context: Any) -> None:
         self.steps, self.ctx, self._context = steps, ctx, request_context
+        self._key = steps.next("answer")
+        self._restore_order(request_context.messages)
+        self._order = result_ids(request_context.messages)
+        steps.begin_response()
         self.asked = (without_instructions if ignores_instructions(steps.run.sync) else stable_parts)(request_context.messages)
         self.tracked = steps.tracked("a hook of a model request", ctx)
         self._phases: list[dict[str, Any]] = []
         self._begun = 0
         self._changes: Changes | None = None
         self._recorded: dict[str, Any] | None = None  # set during a replay
+
+    def _restore_order(self, messages: list[ModelMessage]) -> None:
+        """Put the last tool results into their recorded order. Records of 0.4.0 and earlier releases lack that order."""
+        recorded = Approvals(self.steps.run).next_record(self._key).get("result")
+        if not isinstance(recorded, dict):
+            return
+        if "order" in recorded:
+            sort_results(messages, recorded["order"])
+        elif self.steps.has_overruled:
+            sort_results(messages, asked_last(messages, self.steps.asked))
 
     async def answer(self, handler: Any, *, stream: bool) -> ModelResponse:
         """Return the recorded response, or call the handler. With ``stream``, readers end with the text of the response."""
@@ -63,11 +79,13 @@ class Request:
             self.end_phase()
             if raised and (responses := compat.responses(self._context)):
                 outcome["rejected"] = ANSWER.dump_python(responses[-1], mode="json")
+            if len(self._order) > 1:
+                outcome["order"] = self._order
             return {**outcome, "phases": self._phases}
 
         token = _request.set(self)
         try:
-            outcome, is_replayed = await self.steps.step(self.ctx, self.tracked, self.steps.next("answer"), call, self.asked)
+            outcome, is_replayed = await self.steps.step(self.ctx, self.tracked, self._key, call, self.asked)
             if is_replayed:
                 return await self._replay(outcome)
         finally:

@@ -58,6 +58,15 @@ class Steps:
     counts: collections.Counter[tuple[str, str]]
     deps: Any = None  # for steps that get no RunContext
     text: StepText | None = None  # of the latest model request, if that request streams and is not replayed
+    # The ids of the calls in the latest response:
+    deferred: set[str] = dataclasses.field(default_factory=set)  # their steps have raised ApprovalRequired
+    decided: set[str] = dataclasses.field(default_factory=set)  # they have needed an approval
+    asked: set[str] = dataclasses.field(default_factory=set)  # they have a question
+    has_overruled: bool = False  # the journal has taken precedence over the approval rule of such a call
+
+    def begin_response(self) -> None:
+        """Forget the approvals of the previous response."""
+        self.deferred, self.decided, self.asked, self.has_overruled = set(), set(), set(), False
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind. Nested steps have their own counters, because a replay skips them."""

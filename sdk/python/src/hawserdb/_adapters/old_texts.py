@@ -1,0 +1,13 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads the questions of runs that 0.4.0 or an earlier release has recorded. Only their texts name the tool call."""
+
+from __future__ import annotations
+
+from .._codec.values import printable
+
+
+def names_call(question: str, tool: str | None, call_id: str | None) -> bool:
+    """Report whether a question asks for the approval of a call, whatever its agent and arguments are."""
+    return printable(f" ({call_id}). Allow it?") in question and printable(f" wants to call {tool} with ") in question
