@@ -63,6 +63,7 @@ var agentChecks = []struct {
 	{"stalled agents", severityWarning, 1, (*agentScan).checkOwners},
 	{"runs without a worker", severityWarning, 1, (*agentScan).checkRuns},
 	{"served agents without a worker", severityWarning, 1, (*agentScan).checkServed},
+	{"series that share a name", severityWarning, 1, (*agentScan).checkSeries},
 	{"work that waits for a person", severityWarning, 1, (*agentScan).checkWaiting},
 	{"agent anomalies", severityHint, 1, (*agentScan).checkAnomalies},
 	{"save rates", severityHint, 2 * queryConcurrency, (*agentScan).checkSaveRates},
