@@ -7,12 +7,18 @@ import { APICallError, type TextStreamPart, type ToolSet, toUIMessageChunk, type
 import type { Agent, EffectOptions, Recorded, ServeTurn } from "hawserdb";
 import { isTimeout, isTransient, scrub, sleep } from "hawserdb/adapter";
 import { ApprovedCalls, type BegunCall } from "./approved.js";
+import { savedSteps } from "./calls.js";
 import { type Command, noSpaceId, type OpenRequest, plain, type State, toJson } from "./format.js";
 import { accept } from "./request.js";
 import { Transcript, Unsavable } from "./transcript.js";
 
-/** The attempts at one request, without those that a service refuses with a transient error before any output. */
+/** The attempts at one request, without those that a service refuses with a transient error before the call has output. */
 const maxAttempts = 5;
+/**
+ * The saved steps of a request from which a refusal counts too, if its attempt has saved a step. `stopWhen` starts again
+ * in each attempt, so a model that loops would otherwise never be stopped between refusals.
+ */
+const maxFreeSteps = 50;
 const stopPause = 1000; // ms before a failed search for a stop is repeated
 
 /** The result of an approved tool call whose answer has failed, for each status of its effect. */
@@ -78,7 +84,7 @@ class Attempt<TOOLS extends ToolSet> {
   readonly #abort = new AbortController();
   readonly #approved: ApprovedCalls;
   #isStopped = false;
-  /** Whether a model call of this attempt has produced output, and so has been paid. */
+  /** Whether a model call of this attempt has produced output that makes the attempt count. */
   #hasOutput = false;
 
   constructor(turn: ServeTurn<State>, transcript: Transcript, chat: Chat<TOOLS>) {
@@ -152,7 +158,7 @@ class Attempt<TOOLS extends ToolSet> {
       }
       signal.throwIfAborted();
       this.#turn.progress();
-      if (hasUnsavedStep && (part.type === "start-step" || part.type === "error")) await this.#transcript.save();
+      if (hasUnsavedStep && (part.type === "start-step" || part.type === "error")) await this.#saveStep();
       // The model is called after the approved tools, so a call that has no result by then has no `execute`.
       if (part.type === "start-step" || (part.type === "error" && APICallError.isInstance(part.error))) pending.clear();
       const chunk = chunkOf(part);
@@ -167,6 +173,11 @@ class Attempt<TOOLS extends ToolSet> {
       if (this.#isStopped && pending.size === 0) this.#abort.abort();
     }
     throw new Error("the stream of streamText ended without a finish part");
+  }
+
+  async #saveStep(): Promise<void> {
+    await this.#transcript.save();
+    if (savedSteps(this.#turn.state.messages) < maxFreeSteps) this.#hasOutput = false; // no retry repeats that call
   }
 
   /** Saves the result of an approved call, so that no retry runs its tool again. */

@@ -101,11 +101,11 @@ class Application {
     await eventually(() => exceed().catch(({ code }) => code), "storage_full");
   }
 
-  /** Stores the chat as if workers had crashed in `attempts` attempts to answer its first message. */
-  async crashed(attempts: number): Promise<void> {
+  /** Stores the chat as if workers had crashed in `attempts` attempts to answer its first message, after some steps. */
+  async crashed(attempts: number, steps = 0): Promise<void> {
     const state: State = {
       messages: [{ id: "m", role: "user", parts: [{ type: "text", text: "one" }] }],
-      chunks: [{ type: "start", messageId: "m-answer" }],
+      chunks: [{ type: "start", messageId: "m-answer" }, ...Array(steps).fill({ type: "start-step" })],
       open: { id: "request", attempts },
     };
     await this.agent.save(state, { wake: { queue: "chats", at: 0 } });
@@ -252,6 +252,23 @@ describe("a request ends", { concurrency: true }, () => {
     assert.deepEqual(counted, [5, 5]);
     await app.continues(page, "one", "Done");
   });
+
+  for (const steps of [49, 50]) {
+    test(`${steps < 50 ? "with an answer" : "with an error"} if its last attempt is refused after ${steps} steps`, async (t) => {
+      const app = new Application();
+      await app.crashed(4, steps - 1);
+      const call: ModelPart = { type: "tool-call", toolCallId: "call", toolName: "missing", input: "{}" };
+      app.responses.push(
+        () => [call, finish("tool-calls")].values(),
+        () => {
+          throw unavailable();
+        },
+      );
+      const page = await app.start(t);
+      await page.resumeStream();
+      assert.deepEqual([app.calls.model, Boolean(page.error)], steps < 50 ? [3, false] : [2, true]);
+    });
+  }
 });
 
 test("a chat with a full stream answers, resumes and refuses", async (t) => {
