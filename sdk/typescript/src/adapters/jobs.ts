@@ -114,22 +114,23 @@ export class Jobs<T> {
    * Runs a job that `follow` has offered, unless it is locked, not due or deleted. If `work`
    * returns a number, the job is due again after that many ms. If `work` throws, the job is retried
    * with exponential backoff from 1 s to 5 min. `check` is called before the attempt is counted.
-   * If `check` throws, the job stays unchanged and `take` throws the error.
+   * If `check` throws, the job stays unchanged and `take` throws the error. `lost` aborts when
+   * the lock is lost, after which another worker may run the job.
    */
   async take(
     name: string,
-    work: (job: Job<T>) => Promise<number | undefined>,
+    work: (job: Job<T>, lost: AbortSignal) => Promise<number | undefined>,
     check?: (job: Job<T>) => Promise<void>,
   ): Promise<void> {
     if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is not a job in this queue`);
     const agent = this.#hawser.agent(name);
-    const attempt = async () => {
+    const attempt = async ({ signal }: { signal: AbortSignal }) => {
       const job = await load<T>(agent);
       if (!job || job.due > Date.now()) return;
       await check?.(job);
       job.attempt++;
       await this.#save(agent, job); // a worker that has lost the lock gets a conflict from now on
-      const again = await work(decodeRow(encodeRow(job))).catch((error) => {
+      const again = await work(decodeRow(encodeRow(job)), signal).catch((error) => {
         this.#options.onError(error);
         return Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
       });
