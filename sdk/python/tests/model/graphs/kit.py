@@ -142,5 +142,11 @@ class Model(BaseChatModel):
     def _generate(self, messages: list[BaseMessage], *_: Any, **__: Any) -> ChatResult:
         return generate_from_stream(self._stream(messages))
 
+    async def agenerate(self, *arguments: Any, **options: Any) -> Any:
+        try:
+            return await super().agenerate(*arguments, **options)
+        except AttributeError as error:  # LangChain takes a BaseException for a result
+            raise error.obj if isinstance(error.obj, Halt) else error from None
+
     async def _agenerate(self, messages: list[BaseMessage], *_: Any, **__: Any) -> ChatResult:
         return await agenerate_from_stream(self._astream(messages))

@@ -109,7 +109,7 @@ class Conversation:
         status = 200
         try:
             if "inside" not in turn.request:
-                self._oracle.edit(values)
+                self._oracle.plain.update(values, "")
             elif self._oracle.edit_subgraph(values, turn):
                 body["checkpoint"] = self.remote.state()["tasks"][0]["checkpoint"]
             else:
@@ -121,6 +121,17 @@ class Conversation:
         self._stage.note(f"{self._user.name} edits {body}")
         self._stage.count("edit of a subgraph" if "inside" in turn.request else "edit")
         self.remote.call("/state", body, status)
+        if "inside" in turn.request and view_of(self.remote.state()).questions != self._oracle.view().questions:
+            self._answer_restarted_node()
+
+    def _answer_restarted_node(self) -> None:
+        """Answer a node's later question, after an edit has made the node start again. Its first question must not get the answer."""
+        self._stage.count("answer for a restarted node")
+        for options in ({"by_id": True}, {"without_answer": True}):
+            path, body = self.remote.encode(self._host.new_turn({"kind": "continue", **options}, self._user).request)
+            response = self._user.send("POST", f"/threads/{self.remote.id}{path}", body)
+            self._stage.note(f"{self._user.name} sends {body}, and gets {response.status}")
+            self._deployment.until("the run does not end", self.remote.is_idle)
 
     def _answer_late(self, turn: Turn) -> None:
         """Answer a page whose questions are no longer open."""

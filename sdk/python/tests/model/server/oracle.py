@@ -27,7 +27,6 @@ class Knowledge:
     """What the oracle knows about a thread, besides its state in plain LangGraph."""
 
     used: set[str] = field(default_factory=set)  # the ids of questions whose answer a failed run has stored
-    edited: Part = field(default_factory=dict)  # the open question, with the id that an edit of its subgraph has given it
     repair: Snapshot | None = None  # the thread without its last step, whose result the state will reject
     needs_message: bool = False  # plain LangGraph cannot end a run as the server has, so only a message makes them equal again
     has_extra_steps: bool = False  # the server has added checkpoints to drop a step
@@ -103,27 +102,24 @@ class Oracle:
         """Perform a run in plain LangGraph."""
         if self.known.repair:
             self.plain.load(self.known.repair)
-        questions = self.known.edited or questions_of(self.plain.state())
         answered = set(questions_of(self.plain.state())) if turn.request["kind"] == "continue" else set()
         before, turn.is_rejected = self.plain.save() if "spoil" in turn.request else None, False
-        self._perform(turn, questions)
+        self._perform(turn)
         known = self.known = Knowledge(self.known.used, has_extra_steps=self.known.has_extra_steps)
         if before and any(call["name"] == turn.request["spoil"] for call in turn.expected.calls):
-            self._reject_result(turn, before, questions)
+            self._reject_result(turn, before)
         known.needs_message |= turn.expected.outcome["error"] == "Halt"
         if turn.expected.outcome["error"] and "wrong" not in turn.request:
             known.used |= answered
-        if "wrong" in turn.request:
-            known.edited = questions if questions.keys() != answered else {}
         turn.expected.view = self.view()
 
-    def _perform(self, turn: Turn, questions: Part) -> None:
+    def _perform(self, turn: Turn) -> None:
         turn.expected = Run()
-        turn.expected.outcome = self.plain.perform(turn.request, questions)
+        turn.expected.outcome = self.plain.perform(turn.request)
         if turn.expected.outcome["error"] not in ERRORS:
             raise RuntimeError(f"the generated program is wrong:\n{turn.expected.outcome['trace']}")
 
-    def _reject_result(self, turn: Turn, before: Snapshot, questions: Part) -> None:
+    def _reject_result(self, turn: Turn, before: Snapshot) -> None:
         """Perform the run again without the step that has returned an invalid result.
 
         If that step was the last one, the run succeeds, and the next message drops the step.
@@ -131,7 +127,7 @@ class Oracle:
         succeeded = (turn.expected, self.plain.save()) if self._has_succeeded(turn) else None
         self.plain.load(before)
         turn.is_rejected = True
-        self._perform(turn, questions)
+        self._perform(turn)
         self.known.needs_message = self.known.has_extra_steps = True
         if succeeded:
             self.known.repair = self.plain.save()
@@ -145,15 +141,10 @@ class Oracle:
             return False
         return not turn.expected.outcome["error"]
 
-    def edit(self, values: Part) -> None:
-        """Update the state of the root graph."""
-        self.plain.update(values, "")
-        self.known.edited = {}
-
     def edit_subgraph(self, values: Part, probe: Turn) -> bool:
-        """Update the state of the subgraph that has asked. Do nothing and return False unless it then asks the same question.
+        """Update the state of the subgraph that has asked. Do nothing and return False unless the same node then asks.
 
-        The update gives the question a new id, which the state shows only after a run. ``probe`` is such a run, and is undone.
+        The update gives the question a new id, which plain LangGraph accepts only after the run ``probe`` has asked again.
         """
         state, before = self.plain.state(), self.plain.save()
         questions = questions_of(state)
@@ -162,12 +153,11 @@ class Oracle:
             return False
         self.plain.update(values, tasks[0]["checkpoint"]["checkpoint_ns"])
         edited, asked = self.plain.save(), []
-        for _ in range(2):  # an id that differs between two runs belongs to a nested subgraph, which starts again
+        for _ in range(2):  # an id that differs between two runs shows that other nodes have run before the question
+            self.plain.load(edited)
             self.plain.perform({**probe.request, "without_answer": True})
             asked.append(questions_of(self.plain.state()))
-            self.plain.load(edited)
-        if asked[0] != asked[1] or list(asked[0].values()) != list(questions.values()):
+        if asked[0] != asked[1] or len(asked[0]) != 1:
             self.plain.load(before)
             return False
-        self.known.edited = asked[0]
         return True

@@ -67,10 +67,10 @@ class Plain:
     def update(self, values: Part, namespace: str) -> None:
         self._graph.update_state(self._config(checkpoint_ns=namespace), values)
 
-    def perform(self, request: Part, questions: Part | None = None) -> Part:
-        """Perform a run, and describe its error. By default it answers the questions that the state shows."""
+    def perform(self, request: Part) -> Part:
+        """Perform a run, and describe its error."""
         try:
-            self._invoke(request, questions or questions_of(self.state()))
+            self._invoke(request, questions_of(self.state()))
         except (Exception, Halt) as error:
             return {"error": type(error).__name__, "trace": traceback.format_exc()}
         return {"error": "", "trace": ""}

@@ -58,7 +58,8 @@ class Programs(grammar.Generator):
 
     def failure(self, key: str, plan: Part) -> Part:
         """Return the option that makes the world fail a call, if the graph has a call that runs alone."""
-        names = [part["name"] for part in sequential(plan["graph"]) if part["kind"] in ("node", "say")]
+        kinds = ("node",) if key == "exit" else ("node", "say")  # LangChain replaces a model's SystemExit with an Exception
+        names = [part["name"] for part in sequential(plan["graph"]) if part["kind"] in kinds]
         return {key: self._rng.choice(names)} if names else {}
 
     def _characteristic_blocks(self) -> Iterator[Part]:
@@ -71,8 +72,8 @@ class Programs(grammar.Generator):
         if self._uses("subagent"):
             yield self._agent()
         if self._uses("inner-edit"):
-            steps = [self._part("node", body=[self._part(kind)]) for kind in ("say", "ask")]
-            yield self._part("subgraph", body=steps)
+            questions = [self._part("ask") for _ in range(1 + ("ask" in self._features))]
+            yield self._part("subgraph", body=[self._part("node", body=[self._part("say")]), self._part("node", body=questions)])
         if self._uses("validation"):
             yield self._part("node", body=[self._part("say"), self._part("estimate")])
 

@@ -201,4 +201,4 @@ class Module(source.Module):
             'answer = ToolMessage(result["messages"][-1].text, tool_call_id=runtime.tool_call_id)',
             'return Command(update={"messages": [answer]})',
         ]
-        self._function(f"{name}(runtime: ToolRuntime)", lines)
+        self._function(f"{name}(runtime: ToolRuntime[object])", lines)
