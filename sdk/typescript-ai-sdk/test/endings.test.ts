@@ -325,6 +325,20 @@ describe("a wait for a person is visible", { concurrency: true }, () => {
     assert.deepEqual(await app.waiting(), {});
   });
 
+  test("for an approval whose denial holds after a deploy has removed the need for it", async (t) => {
+    const app = new Application();
+    await (await app.start(t)).sendMessage({ text: "refund" });
+    const refund = tool({ inputSchema: z.looseObject({}), execute: () => ++app.calls.pay });
+    app.settings = () => ({ tools: { refund }, toolApproval: {} });
+    const page = await load(app.chats, "a");
+    await page.resumeStream();
+    await page.addToolApprovalResponse({ id: Object(page.lastMessage?.parts[1]).approval.id, approved: false });
+    app.responses.push(() => [{ type: "error", error: unavailable() } as const].values());
+    await page.sendMessage();
+    await app.continues(page, "refund", "refund: output-denied", "Done");
+    assert.equal(app.calls.pay, 0);
+  });
+
   test("for an unknown outcome, until an operator records it as plain text", async (t) => {
     const app = new Application();
     const page = await app.start(t);
