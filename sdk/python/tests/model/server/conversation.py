@@ -125,7 +125,7 @@ class Conversation:
             self._answer_restarted_node()
 
     def _answer_restarted_node(self) -> None:
-        """Answer a node's later question, after an edit has made the node start again. Its first question must not get the answer."""
+        """Answer a node's later question, after an edit has restarted the node. Its first question must not get the answer."""
         self._stage.count("answer for a restarted node")
         for options in ({"by_id": True}, {"without_answer": True}):
             path, body = self.remote.encode(self._host.new_turn({"kind": "continue", **options}, self._user).request)
