@@ -5,6 +5,8 @@
 
 import threading
 
+from hawserdb import Hawser, HawserError
+
 LIMIT = 120  # seconds
 
 
@@ -56,3 +58,16 @@ def remaining(agent, is_last=None):
         finally:
             timer.cancel()
     raise AssertionError(f"the stream has only {trace(chunks)}")
+
+
+def fill_streams(monkeypatch):
+    """Return an event after which each append of values fails as it does on a full stream."""
+    request, is_full = Hawser._request, threading.Event()
+
+    async def refuse(self, method, path, **options):
+        if is_full.is_set() and method == "POST" and path.startswith("streams/") and b'"values"' in options["body"]:
+            raise HawserError("the stream is full", code="storage_full")
+        return await request(self, method, path, **options)
+
+    monkeypatch.setattr(Hawser, "_request", refuse)
+    return is_full

@@ -249,6 +249,15 @@ def test_any_awaitable_is_awaited(hawser: testing.Server, agent: Agent) -> None:
     assert agent.effect("pay", never) == "receipt"
 
 
+def test_a_result_that_is_not_json_can_be_read(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The console, the command line and Go programs can record any bytes."""
+    agent.save({})
+    for data, expected in [(b"paid by phone", "paid by phone"), (b"\xff\x00", b"\xff\x00"), (b"", None)]:
+        monkeypatch.setattr("hawserdb._codec.result.encode_as", lambda *_, data=data: data)
+        agent.effect(repr(data), lambda: "replaced")
+        assert agent.effect(repr(data), never) == expected
+
+
 def test_a_program_resolves_effects(agent: Agent) -> None:
     agent.save({})
     for state in ("done", "retry", "failed"):

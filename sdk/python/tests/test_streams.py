@@ -14,7 +14,7 @@ import urllib.request
 import pytest
 from relay import Relay
 from runs import advance
-from streamed import read, shown, trace
+from streamed import fill_streams, read, shown, trace
 from wait import until
 
 from hawserdb import AsyncHawser, Done, Hawser, HawserError, Invalid, OwnershipLost, TooLarge, durable, testing
@@ -228,6 +228,30 @@ def test_a_refused_chunk_fails_the_step_unless_the_step_runs_once(db, appends):
         return receipt
 
     assert pay.run("pay") == "receipt"
+
+
+def test_serve_saves_a_step_without_its_chunks_if_the_stream_is_full(db, monkeypatch):
+    turns, stop, full = [], threading.Event(), fill_streams(monkeypatch)
+
+    def step(turn):
+        turns.append(turn.receive().json())
+        turn.stream("a ")
+        block(turn._flush())
+        full.set()
+        turn.stream("poem")
+        turn.agent.effect("draw", lambda: turn.stream("a ship"))
+        turn.state["answer"] = "a poem"
+
+    (agent := db.agent("full-chat/1")).send("Write!", create=True)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        serving = pool.submit(db.serve, "full-chat", step, start={}, stop=stop)
+        try:
+            until(lambda: turns[1:] or agent.load(default={}))
+        finally:
+            stop.set()
+        serving.result()
+    assert (turns, agent.load()) == (["Write!"], {"answer": "a poem"})
+    assert trace(read(agent, "reset")) == ["a ", "<reset>"]
 
 
 def test_a_signed_url_reads_the_stream(hawser, agent):

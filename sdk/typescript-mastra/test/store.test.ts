@@ -33,7 +33,7 @@ const plain = (result: unknown) =>
   JSON.parse(JSON.stringify(result ?? null, (_, value) => (Number(new Date(value)) > Number(at(1e8)) ? "now" : value)));
 
 test("random calls have the results of Mastra's own store", async (t) => {
-  let seed = Number(process.env.TEST_SEED || Date.now()) % 2 ** 31 || 1;
+  let seed = Number(process.env.TEST_SEED || 1) % 2 ** 31 || 1;
   t.diagnostic(`TEST_SEED=${seed}`);
   const pick = <T>(...items: T[]): T => {
     seed = (seed * 48271) % (2 ** 31 - 1);

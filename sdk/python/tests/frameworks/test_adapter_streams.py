@@ -19,7 +19,7 @@ from langchain.agents import create_agent
 from langgraph.graph import START, StateGraph
 from langgraph.types import Command, Send, interrupt
 from pydantic_ai.models.function import FunctionModel
-from streamed import read, shown, trace
+from streamed import fill_streams, read, shown, trace
 from streaming import Scripted, chat
 
 from hawserdb import durable
@@ -107,6 +107,14 @@ def test_a_retry_resets_and_a_replay_streams_nothing(hawser, ask):
     assert (result, trace(events)) == ("a po\nem", ["a ", "<reset>", "a ", "po\nem", "<end>"])
 
 
+@pytest.mark.parametrize("ask", [with_openai, with_openai_events, with_pydantic_ai, with_pydantic_ai_events, with_langchain])
+def test_a_full_stream_does_not_stop_the_agent(hawser, monkeypatch, ask):
+    fill_streams(monkeypatch).set()
+    answers = [["a ", "poem"]]
+    result, events = run_twice(hawser, lambda run: ask(run, answers))
+    assert (result, shown(events)) == ("a poem", "")
+
+
 def test_a_sync_langchain_agent_streams(hawser):
     answers = broken_then_whole()
 
@@ -155,6 +163,12 @@ def test_a_graph_streams_its_nodes_and_resets_a_retry(saver, is_async, durabilit
     events = events_of(saver, 2)
     assert trace(event for event in events if event.type != "commit") == ["Plan. ", "a ", "<reset>", "a ", "po\nem"]
     assert [event.step for event in events if event.type == "commit"] == ["plan 1", "answer 2 / write 1"]
+
+
+def test_a_full_stream_does_not_stop_a_graph(saver, monkeypatch):
+    fill_streams(monkeypatch).set()
+    state = chat(saver, Scripted(answers=[["Plan. "], ["a ", "poem"]])).invoke(QUESTION, at(), durability="sync")
+    assert state["messages"][-1].content == "a poem"
 
 
 def test_a_thread_that_is_taken_over_shows_its_text_once(hawser, saver):

@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from .._store.stream_writer import Halves, encode_chunk, well_formed
+from .._engine.journal import STREAMED
+from .._store.stream_writer import Halves, Output, encode_chunk, well_formed
 from ..durable import stream
 from ..durable.execution import inside
 
@@ -42,7 +43,7 @@ class TextStream:
 
 
 class StepText(TextStream):
-    """The text of the step of a durable run that creates this object."""
+    """The text of the step of a durable run that creates this object. A full stream does not fail that step."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -51,7 +52,12 @@ class StepText(TextStream):
         self._attempt = attempt
 
     def _add(self, data: bytes) -> None:
-        stream.add_to(self._attempt, data)
+        attempt, journal = self._attempt, self._attempt.execution.journal
+        if not attempt.output:
+            with journal.changing:
+                journal.about.setdefault(STREAMED, 0)
+            attempt.output = Output(stream.stream_of(journal).writer, attempt.key, drops_if_full=True)
+        stream.add_to(attempt, data)
 
     def _reset(self) -> None:
         output, self._attempt.output = self._attempt.output, None

@@ -227,6 +227,7 @@ class DueRunner(Runner[S]):
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         turn._questions.waiting = self._without_slot
+        turn._stream.drops_if_full = True  # a failed step would be repeated, with all of its calls, until the events expire
         if woke and self._wake is not None:
             self._handled = self._wake
         pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None

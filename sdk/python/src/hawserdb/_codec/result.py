@@ -56,5 +56,16 @@ def decode(data: bytes, *, strict: bool = True) -> Any:
     return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
 
 
+def read(data: bytes, *, strict: bool = True) -> Any:
+    """Return what decode returns. An operator or a Go program may record a result that is not JSON: return it as text or bytes."""
+    try:
+        json.loads(data or "null")
+    except ValueError:
+        with contextlib.suppress(UnicodeDecodeError):
+            return data.decode()
+        return data
+    return decode(data, strict=strict)
+
+
 def _is_packed(value: Any) -> bool:
     return isinstance(value, dict) and value.keys() == PACKED_KEYS

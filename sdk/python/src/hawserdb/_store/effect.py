@@ -84,9 +84,9 @@ class _Effect:
 
     def __init__(self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
         # Typed values are slow to import, so only a program with effects loads them. An import error must precede the call.
-        from .._codec.result import decode, encode_as
+        from .._codec.result import encode_as, read
 
-        self._decode, self._encode_as = decode, encode_as
+        self._decode, self._encode_as = read, encode_as
         self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
         self._what = f"effect {name!r} of {agent.name!r}"
         self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then

@@ -84,15 +84,21 @@ def _step_name(key: str) -> str:
 
 
 class Output:
-    """The chunks of one attempt of a step. An empty ``step`` means the agent's current turn."""
+    """The chunks of one attempt of a step. An empty ``step`` means the agent's current turn.
 
-    def __init__(self, writer: StreamWriter, step: str = "") -> None:
+    With ``drops_if_full``, a full stream is no error: readers get a reset, and the attempt continues without its chunks.
+    """
+
+    def __init__(self, writer: StreamWriter, step: str = "", *, drops_if_full: bool = False) -> None:
         self.writer, self.step, self.attempt = writer, _step_name(step), secrets.token_hex(8)
         self.error: Exception | None = None
         """The reason why some chunks were not stored."""
         self.is_closed = False
         """Whether the attempt is over. Later values are dropped, because they would reset the next attempt."""
         self.has_chunks = False
+        self.drops_if_full = drops_if_full
+        self.is_dropped = False
+        """Whether the stream was full, so that readers have none of the attempt's chunks."""
 
     def add(self, data: bytes) -> None:
         """Queue an encoded value without waiting. The value is dropped if an earlier value has failed."""
@@ -141,7 +147,7 @@ class StreamWriter:
         with self._lock:
             if kind != VALUES:
                 output.is_closed = True
-            elif output.is_closed or output.error:
+            elif output.is_closed or output.error or output.is_dropped:
                 return
             self._items.append(_Item(output, kind, data))
             self._unsent += len(data)
@@ -183,10 +189,10 @@ class StreamWriter:
             await self._changed.wait_for(lambda: self._urgent > self._done, self._next_request - now())
             batch = self._take()
             try:
-                await self._send([item for item in batch if not (item.kind == VALUES and item.output.error)])
+                await self._send_or_drop([item for item in batch if not _is_discarded(item)])
             except Exception as error:
                 for item in batch:
-                    if item.kind == VALUES:
+                    if item.kind == VALUES and not item.output.is_dropped:
                         item.output.error = item.output.error or error
                 log.debug("cannot append to an output stream: %s", error)
             with self._lock:
@@ -196,6 +202,20 @@ class StreamWriter:
             self._changed.notify()
             if not has_more:
                 return
+
+    async def _send_or_drop(self, batch: list[_Item]) -> None:
+        """Send a batch. If the stream is full, reset the attempts that continue without their chunks."""
+        try:
+            await self._send(batch)
+        except HawserError as error:
+            dropped = {item.output: None for item in batch if item.kind == VALUES and item.output.drops_if_full}
+            if error.code != "storage_full" or not dropped:
+                raise
+            log.warning("a step continues without streaming: %s", error)
+            for output in dropped:
+                output.is_dropped = True
+            resets = [_Item(output, RESET, b"") for output in dropped]
+            await self._send(resets + [item for item in batch if not _is_discarded(item)])
 
     def _take(self) -> list[_Item]:
         """Remove and return the oldest items that fit into one request."""
@@ -237,6 +257,13 @@ class StreamWriter:
             else:
                 self._next_request = sent_at + answer.json().get("pause_ms", 0) / 1000
                 return
+
+
+def _is_discarded(item: _Item) -> bool:
+    """Report whether an item is not sent, because an earlier value of its attempt was not stored."""
+    if item.output.is_dropped:
+        return item.kind != RESET
+    return item.kind == VALUES and bool(item.output.error)
 
 
 def _entries(batch: list[_Item]) -> list[bytes]:

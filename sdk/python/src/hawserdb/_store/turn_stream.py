@@ -30,6 +30,8 @@ class TurnStream:
         self._outer_effect = current_effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
         self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
         self._is_closed = False
+        self.drops_if_full = False
+        """Whether the turn continues without its chunks if the stream is full."""
 
     @property
     def has_chunks(self) -> bool:
@@ -48,14 +50,14 @@ class TurnStream:
                 return writer
             if effect and not effect.has_returned:
                 if not effect.output:
-                    effect.output = Output(writer, effect.name)
+                    effect.output = Output(writer, effect.name, drops_if_full=self.drops_if_full)
                     self._effects.append(effect.output)
                 effect.output.add(data)  # raises no error, which would leave the effect's outcome unknown
             elif self._deferred is not None:
                 self._deferred.append(data)
             else:
                 own.check()
-                self._output = self._output or Output(writer)
+                self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                 self._output.check()
                 self._output.add(data)
         return writer
@@ -79,13 +81,13 @@ class TurnStream:
             with _creating:
                 deferred, self._deferred = self._deferred, None
                 if deferred and (writer := self._own._writer):
-                    self._output = self._output or Output(writer)
+                    self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                     for data in deferred:
                         self._output.add(data)
 
     def labels(self) -> dict[str, str]:
         """Return the labels with which a save commits the turn."""
-        return {STREAMED: self._output.attempt} if self._output else {}
+        return {STREAMED: self._output.attempt} if self._output and not self._output.is_dropped else {}
 
     def saved(self) -> None:
         """Begin a new attempt, because a save has committed the earlier chunks."""
@@ -95,7 +97,7 @@ class TurnStream:
         """End the turn's text, and drop later values, which come from work that the step has left running."""
         with _creating:
             if not self._is_closed and (rest := self._halves.end()) and (writer := self._own._writer):
-                self._output = self._output or Output(writer)
+                self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                 self._output.add(encode_chunk(rest))
             self._is_closed = True
 

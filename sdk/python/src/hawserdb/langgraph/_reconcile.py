@@ -34,9 +34,9 @@ MAX_ID = 100  # characters of a message's id in the name of a step
 class NamedText(TextStream):
     """The text of one named step."""
 
-    def __init__(self, writer: StreamWriter, name: str) -> None:
+    def __init__(self, writer: StreamWriter, name: str, *, drops_if_full: bool = False) -> None:
         super().__init__()
-        self.name, self.output = name, Output(writer, name)
+        self.name, self.output = name, Output(writer, name, drops_if_full=drops_if_full)
 
     def _add(self, data: bytes) -> None:
         self.output.check()
@@ -45,7 +45,7 @@ class NamedText(TextStream):
     def _reset(self) -> None:
         if not self.output.is_closed:  # otherwise the next attempt may have begun
             self.output.reset()
-            self.output = Output(self.output.writer, self.name)
+            self.output = Output(self.output.writer, self.name, drops_if_full=self.output.drops_if_full)
 
 
 class Reconciler:

@@ -38,7 +38,7 @@ class _Task(NamedText):
     """One attempt of a node."""
 
     def __init__(self, writer: StreamWriter, name: str) -> None:
-        super().__init__(writer, name)
+        super().__init__(writer, name, drops_if_full=True)
         self.calls = ModelCalls(self)
 
 

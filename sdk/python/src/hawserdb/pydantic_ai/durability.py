@@ -14,7 +14,7 @@ import weakref
 from collections.abc import AsyncIterable, Awaitable, Callable
 from typing import Any
 
-from pydantic import TypeAdapter
+from pydantic import ConfigDict, TypeAdapter
 from pydantic_ai import (
     ApprovalRequired,
     DeferredToolRequests,
@@ -52,6 +52,8 @@ from .request import Request, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
 
 RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a type parameter, the adapter supports images and files
+# Bytes become base64, as for the model. Only a union can pass a config on to a dataclass.
+RECORDED: TypeAdapter[ToolReturn[Any] | None] = TypeAdapter(ToolReturn | None, config=ConfigDict(ser_json_bytes="base64"))
 ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # the errors that a tool may report to the model instead of a result
 
 _steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
@@ -195,7 +197,7 @@ class HawserDurability(compat._Durability):
             except ToolFailedError as error:
                 return {"failed": str(error)}
             returned = result if isinstance(result, ToolReturn) else ToolReturn(result)
-            return RETURNED.dump_python(returned, mode="json")
+            return RECORDED.dump_python(returned, mode="json")
 
         async def noted() -> dict[str, Any]:
             changes = Changes(ctx, with_history=False)
