@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { Annotation, START, StateGraph } from "@langchain/langgraph";
 import { JsonPlusSerializer } from "@langchain/langgraph-checkpoint";
 import { startServer } from "hawserdb/testing";
@@ -54,11 +54,15 @@ it("notices another key and changed bytes", () => {
 
 /** Repeatedly changes a value at random offsets. It must round-trip, with few new pieces. */
 it("keeps the ciphertext of what stayed", async () => {
-  const value = Array.from({ length: 1000 }, () => randomBytes(20).toString("hex"));
+  const seed = process.env.TEST_SEED || "1";
+  let draws = 0;
+  const randomText = () => createHash("sha256").update(`${seed}/${draws++}`).digest("hex").slice(0, 40);
+  const randomBelow = (limit: number) => Number.parseInt(randomText().slice(0, 8), 16) % limit;
+  const value = Array.from({ length: 1000 }, randomText);
   let before = seal(cipher, await dump(value));
   for (let i = 0; i < 20; i++) {
-    const more = Array.from({ length: i % 3 }, () => randomBytes(20).toString("hex"));
-    value.splice(Math.floor(Math.random() * (value.length + 1)), Math.floor(Math.random() * 3), ...more);
+    const more = Array.from({ length: i % 3 }, randomText);
+    value.splice(randomBelow(value.length + 1), randomBelow(3), ...more);
     const after = seal(cipher, await dump(value), { kind: before.kind, pieces: before.pieces });
     expect(await load(serde, cipher, { kind: after.kind, pieces: after.pieces })).toEqual(value);
     const old = new Set(before.pieces);
