@@ -121,7 +121,10 @@ export function exposeBreakpoints(graph: object): void {
   if (owner && wrapped.has(owner)) return;
   const found = owner?._defaults.call(graph, probe);
   if (!owner || found?.[positions.before] !== probe.interruptBefore || found[positions.after] !== probe.interruptAfter) {
-    throw new TypeError("takeover cannot read the breakpoints of this release of LangGraph: upgrade @hawserdb/langgraph");
+    throw new TypeError(
+      "takeover cannot read the breakpoints of this release of LangGraph, because its method Pregel._defaults has changed. " +
+        "The tested release is 1.7.5; upgrade @hawserdb/langgraph, or run: npm install @langchain/langgraph@1.7.5",
+    );
   }
   wrapped.add(owner);
   const defaults = owner._defaults;
