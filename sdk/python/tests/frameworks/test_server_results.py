@@ -220,7 +220,7 @@ def test_a_rejected_result_is_dropped(server, graph):
 def test_a_rejected_result_does_not_reopen_its_question(server):
     chat = Chat(server, "trip")
     [question] = chat.run(say("ask for a bad result"))["__interrupt__"]
-    assert error_of(chat.answer("yes")) == "ValidationError"
+    assert error_of(chat.answer("yes")) == error_of(chat.run({"budget": "plenty"})) == "ValidationError"
     for answer in ("yes", {question["id"]: "yes"}):
         with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
             chat.answer(answer)

@@ -96,6 +96,12 @@ class Account:
     def team(self):
         return self.teams[0]
 
+    def __iter__(self):
+        return iter(["plan"])
+
+    def __getitem__(self, name):
+        return {"plan": "free"}[name]
+
     def is_admin(self):
         return self.role is Role.ADMIN
 
@@ -103,6 +109,7 @@ class Account:
 def test_a_stored_user_has_each_field_unchanged_or_unreadable():
     user = authenticated_user(Account(ObjectId("ada"), ("red",), Role.ADMIN, object()))
     assert (user.is_admin(), user.team, user.role) == (True, "red", Role.ADMIN)
+    assert (user.get("team"), user["plan"]) == ("red", "free")
     copy = plain(stored_copy(user))
     for_handlers, for_graphs = user_for_handlers(copy), user_for_graphs(copy)
     assert (for_handlers.teams, for_handlers["team"], for_handlers.get("other")) == (("red",), "red", None)

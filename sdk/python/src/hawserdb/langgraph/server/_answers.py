@@ -98,12 +98,17 @@ def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> l
         raise HTTPException(422, "the thread has several interrupts, so command.resume must map their ids to answers")
     elif ids:
         command["resume"] = {ids[0]: command["resume"]}
-    elif thread["status"] != "interrupted" or not state.next or set(_ids(state)).intersection(thread.get("answered", ())):
+    elif thread["status"] != "interrupted" or not state.next or _follows_failed_answer(thread, state):
         raise HTTPException(409, "the thread does not wait for an answer; read its state again")
     if used_questions(thread, state).intersection(ids):
         raise HTTPException(409, "the interrupt has an answer whose run has failed; retry it without input, or send new input")
     request["checkpoint"] = {}
     return ids or [BREAKPOINT]
+
+
+def _follows_failed_answer(thread: Json, state: StateSnapshot) -> bool:
+    """Report whether an answer without a question would repeat an answer whose run has not succeeded."""
+    return any(key != BREAKPOINT for key in thread.get("answered", ())) and not _is_edit(state)
 
 
 def used_questions(thread: Json, state: StateSnapshot) -> set[str]:

@@ -48,7 +48,7 @@ async def invoke(backend: Backend, run: Json, caller: Caller, *, continues: bool
 async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]:
     """Yield the events of a graph, and then the final values that its checkpoints omit."""
     modes = set(listed(run["request"].get("stream_mode") or "values"))
-    names = [name for name, channel in graph.channels.items() if isinstance(channel, UntrackedValue)]
+    names = [name for name in listed(graph.output_channels) if isinstance(graph.channels.get(name), UntrackedValue)]
     if run["protocol"] == "run":
         parts = run_parts(graph, arguments, modes | {"values"} if names else modes, run["request"].get("stream_subgraphs", False))
     else:

@@ -14,7 +14,7 @@ import decimal
 import functools
 import inspect
 import uuid
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ._wire import Json, plain
@@ -67,6 +67,8 @@ class User:
     def __getitem__(self, name: str) -> Any:
         if name in self._changed:
             raise ChangedField(name)
+        if name not in self._fields and name in _computed_fields(self._source):
+            return getattr(self._source, name)
         return self._fields[name]
 
     def __iter__(self) -> Iterator[str]:
@@ -113,6 +115,9 @@ def authenticated_user(result: object) -> User | None:
     else:
         names = (*STANDARD, *getattr(result, "__dict__", ()), *(getattr(result, "model_extra", None) or ()))
         fields = {name: getattr(result, name) for name in names if not name.startswith("_") and hasattr(result, name)}
+        items: Any = result if isinstance(result, Iterable) else ()
+        with contextlib.suppress(Exception):  # the SDK's protocol BaseUser also has items, but few classes implement them
+            fields = {**{name: items[name] for name in items}, **fields}
     if not fields.get("identity") or not fields.get("is_authenticated", True):
         return None
     return User(fields, source=None if isinstance(result, str) else result)
@@ -126,7 +131,7 @@ def stored_copy(user: User) -> Json:
         key = str(name)
         copy[key], types[key] = None, CHANGED
         with contextlib.suppress(Exception):  # properties, conversions and comparisons run the project's code
-            value = user[name] if name in user._fields else getattr(user, name)
+            value = user[name]
             copy[key] = plain(value)
             kind = type(value).__name__
             if kind in RESTORERS and RESTORERS[kind](copy[key]) == value:
