@@ -157,6 +157,15 @@ def test_an_answer_that_no_node_uses_fails_its_run(server, graph, change):
     assert error_of(result) == "UnusedAnswer"
 
 
+def test_an_edit_does_not_move_an_answer_to_an_earlier_question(server):
+    chat = Chat(server, "nested_interview")
+    chat.ask()
+    chat.answer("a")
+    chat.edit_subgraph({"draft": "second"}, as_node="write")
+    assert error_of(chat.answer("b")) == "UnusedAnswer"
+    assert [each["value"] for each in chat.state()["interrupts"]] == [0]
+
+
 def test_an_answer_counts_as_used_although_its_node_leaves_the_subgraph(server):
     chat = Chat(server, "handoff")
     chat.ask()
@@ -226,12 +235,13 @@ def test_a_rejected_result_does_not_reopen_its_question(server):
             chat.answer(answer)
 
 
-@pytest.mark.parametrize("graph", ["trip", "routed"])
-def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(server, graph):
+@pytest.mark.parametrize(("graph", "names_checkpoint"), [("trip", False), ("trip", True), ("routed", False)])
+def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(server, graph, names_checkpoint):
     chat = Chat(server, graph)
     assert chat.run(say("bad end"))["budget"] == "plenty"  # LangGraph does not validate it
     assert texts(chat.run({**say("bad end"), "budget": 1})) == ["bad end", *TURN] * 2
-    assert texts(chat.run(say("a"))) == ["bad end", *TURN, "bad end", "planned", "a", *TURN]
+    checkpoint = chat.state()["checkpoint"] if names_checkpoint else None
+    assert texts(chat.run(say("a"), checkpoint=checkpoint)) == ["bad end", *TURN, "bad end", "planned", "a", *TURN]
 
 
 @pytest.mark.parametrize(("text", "kept"), [("bad", []), ("bad result", ["bad result"])])

@@ -75,7 +75,7 @@ class NamespaceItems:
 
         def edit(items: dict[str, Stored]) -> int:
             seconds = self._clock()
-            now = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat()
+            now = self._timestamp(seconds)
             for key, item in new.items():
                 old = items.pop(key, None)  # the newest items come last, which keeps deltas small
                 if item is not None:
@@ -85,6 +85,12 @@ class NamespaceItems:
             return len(new)
 
         self._change(edit, labels)
+
+    def _timestamp(self, seconds: float) -> str:
+        """Return the current time as text. ``seconds`` is the time of the store's clock."""
+        utc = datetime.timezone.utc
+        moment = datetime.datetime.now(utc) if self._clock is host_time else datetime.datetime.fromtimestamp(seconds, utc)
+        return moment.isoformat()
 
     def refresh(self, keys: Collection[str], labels: Mapping[str, str]) -> None:
         """Restart the TTL of items."""

@@ -6,13 +6,14 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Sequence
 from typing import Any
 
 from langgraph.types import PregelTask, StateSnapshot
 from starlette.exceptions import HTTPException
 
 from ._delivery import Delivery, Offer
-from ._saver import is_by_id
+from ._saver import SavedAnswers, is_by_id
 from ._state import BREAKPOINT, Reader, checkpoint_id_of, questions
 from ._wire import Json
 from .compat import subgraph_of
@@ -55,30 +56,43 @@ def _is_edit(state: StateSnapshot) -> bool:
     return (state.metadata or {}).get("source") == "update"
 
 
-async def _task_before_edits(reader: Reader, state: StateSnapshot, question: str) -> PregelTask | None:
-    """Return the task that had asked a question when the edits of a state began."""
+async def _state_before_edits(reader: Reader, state: StateSnapshot, question: str) -> StateSnapshot | None:
+    """Return the state in which a question was open when the edits of a state began."""
     for _ in range(MAX_EDITS):
         if not _is_edit(state) or not state.parent_config:
             break
         state = await reader.state(state.parent_config)
-        if task := _task_with(state, question):
-            return task
+        if _task_with(state, question):
+            return state
     return None
+
+
+async def _saved_answers(reader: Reader, checkpoint_id: str) -> Sequence[SavedAnswers]:
+    return await asyncio.to_thread(reader.graph.checkpointer.answers_since, reader.thread_id, checkpoint_id)
+
+
+async def _offers(reader: Reader, before: StateSnapshot, edited: StateSnapshot, asker: PregelTask) -> list[Offer]:
+    """Return the offers for the task that replaces ``asker``. That task begins again, so only its first question qualifies."""
+    below = f"{before.config['configurable']['checkpoint_ns']}|{asker.name}"
+    for saved in await _saved_answers(reader, checkpoint_id_of(before)):
+        if saved.task_id == asker.id or f"{saved.namespace}|".startswith((f"{below}:{asker.id}|", f"{below}|")):
+            return []
+    tasks = [task for task in edited.tasks if task.path == asker.path]
+    return [Offer(checkpoint_id_of(edited), None, task.id, len(edited.tasks) > 1) for task in tasks]
 
 
 async def open_questions(reader: Reader, state: StateSnapshot) -> dict[str, list[Offer] | None]:
     """Return the ids of the open questions in the newest state.
 
     The value is None if LangGraph delivers an answer by that id. An edit of a subgraph gives the asking task a new id.
-    The value then has an offer without an answer for that task, or is empty if the edit has removed the task.
+    The value then has an offer without an answer for that task, or is empty if no task would ask that question next.
     """
     found: dict[str, list[Offer] | None] = {}
     for question in _ids(state):
         if not (inner := await _moved_subgraph(reader, reader.graph, state, question)):
             found[question] = None
-        elif asker := await _task_before_edits(reader, inner, question):
-            tasks = [task for task in inner.tasks if task.path == asker.path]
-            found[question] = [Offer(checkpoint_id_of(inner), None, task.id, len(inner.tasks) > 1) for task in tasks]
+        elif (before := await _state_before_edits(reader, inner, question)) and (asker := _task_with(before, question)):
+            found[question] = await _offers(reader, before, inner, asker)
         elif not inner.next:  # the node has asked after its subgraph had ended
             found[question] = None
     return found
@@ -132,5 +146,7 @@ async def plan_delivery(reader: Reader, command: Json, *, continues: bool) -> De
         saver: Any = reader.graph.checkpointer
         if not by_id and await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id):
             delivery.offers.append(Offer(checkpoint_id_of(state), command["resume"]))
-        delivery.offers = list(await asyncio.to_thread(saver.unused_offers, reader.thread_id, delivery.offers))
+        for offer in tuple(delivery.offers):
+            if any(offer.answer in saved.answers for saved in await _saved_answers(reader, offer.checkpoint_id)):
+                delivery.offers.remove(offer)
     return delivery

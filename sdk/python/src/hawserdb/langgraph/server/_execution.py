@@ -92,6 +92,7 @@ class Execution:
         result = Result(self.entry["failure"]) if "failure" in self.entry else await self._call()
         if result and "error" in result.outcome and await self._repair(result, may_repeat=True):
             self.continues = False
+            self.run = {**self.run, "request": {**self.run["request"], "checkpoint": {}}}  # it may name the rejected state
             result = await self._call()
             if result and "error" in result.outcome:
                 await self._repair(result, may_repeat=False)

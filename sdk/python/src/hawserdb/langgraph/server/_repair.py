@@ -19,7 +19,7 @@ from langgraph.types import StateSnapshot
 from pydantic import BaseModel
 
 from ...errors import HawserError
-from ._state import Reader
+from ._state import Reader, checkpoint_id_of
 from ._wire import Json
 from .compat import subgraph_of, validate_input
 
@@ -72,6 +72,8 @@ class Inspection:
     async def find_earlier_repair(self) -> Repair:
         """Return the repair for the last step before the run, after a rollback. LangGraph does not validate a last result."""
         newest = await self._reader.state()
+        if self._run["request"]["checkpoint"].get("checkpoint_id") not in (None, checkpoint_id_of(newest)):
+            return Repair()
         parent = await self._parent(newest)
         if parent and self._rejects(self._validators, newest) and self._is_valid_parent(self._validators, parent):
             return Repair(valid=[parent])

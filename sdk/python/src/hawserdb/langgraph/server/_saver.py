@@ -24,7 +24,7 @@ from .._scope import scope_of
 from ..compat import NULL_TASK, starting_run
 from ..saver import HawserSaver
 from ..store import HawserStore
-from ._delivery import Delivery, Offer
+from ._delivery import Delivery
 from ._local import check_run
 from ._wire import Json
 from .compat import drain_only_root, next_interrupt_id
@@ -39,6 +39,14 @@ class ServedRun(NamedTuple):
     thread_id: str
     is_stopping: Callable[[], bool]
     delivery: Delivery
+
+
+class SavedAnswers(NamedTuple):
+    """The answers that a task has received. ``namespace`` is that of the task's graph."""
+
+    namespace: str
+    task_id: str
+    answers: Sequence[object]
 
 
 served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None)
@@ -77,18 +85,18 @@ class ServerSaver(HawserSaver):
         record = self._logs[self.agent(thread_id).name].read(None)
         return any((write.task, write.channel) == (NULL_TASK, RESUME) for write in (record.writes if record else ()))
 
-    def unused_offers(self, thread_id: str, offers: Sequence[Offer]) -> Sequence[Offer]:
-        """Return the offers whose answers no task has saved since their checkpoints."""
-
-        def is_used(offer: Offer) -> bool:
-            since = itertools.takewhile(
-                lambda saved: saved.config["configurable"]["checkpoint_id"] >= offer.checkpoint_id,
-                self.list({"configurable": {"thread_id": thread_id}}),
-            )
-            writes = (write for saved in since for write in saved.pending_writes or ())
-            return any(task != NULL_TASK and channel == RESUME and offer.answer in value for task, channel, value in writes)
-
-        return [offer for offer in offers if not is_used(offer)]
+    def answers_since(self, thread_id: str, checkpoint_id: str) -> Sequence[SavedAnswers]:
+        """Return the answers that tasks have saved at a checkpoint, and at the later checkpoints of all graphs of a thread."""
+        since = itertools.takewhile(
+            lambda saved: saved.config["configurable"]["checkpoint_id"] >= checkpoint_id,
+            self.list({"configurable": {"thread_id": thread_id}}),
+        )
+        return [
+            SavedAnswers(saved.config["configurable"].get("checkpoint_ns", ""), task_id, value)
+            for saved in since
+            for task_id, channel, value in saved.pending_writes or ()
+            if task_id != NULL_TASK and channel == RESUME
+        ]
 
     def last_change(self, thread_id: str) -> datetime.datetime:
         """Return the time of the newest save of a thread or its subgraphs, for :meth:`roll_back`."""
