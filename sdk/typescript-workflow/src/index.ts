@@ -7,15 +7,31 @@
  * @module
  */
 
-import { setMaxListeners } from "node:events";
-import { WorkflowWorldError } from "@workflow/errors";
-import { mintedSpecVersion, type World } from "@workflow/world";
-import { Hawser, HawserError } from "hawserdb";
+import { WorkflowRunNotFoundError } from "@workflow/errors";
+import { mintedSpecVersion, type WorkflowRun, type World } from "@workflow/world";
+import { Hawser } from "hawserdb";
 import { optionsOf } from "hawserdb/adapter";
 import { Jobs } from "hawserdb/records";
-import { createQueue, type Message, offer } from "./queue.js";
+import { Catalog } from "./catalog.js";
+import { currentDelivery } from "./delivery.js";
+import { Deployments, deploymentProblem } from "./deployments.js";
+import { logRetry, pause, translated } from "./errors.js";
+import { Follower } from "./follower.js";
+import { Keys, keyIdOf } from "./keys.js";
+import { defaultDeployment } from "./metadata.js";
+import { createQueue, deleteOldTimers, type Message, topicOf } from "./queue.js";
+import { protectingSteps, Shutdown } from "./shutdown.js";
 import { createStorage } from "./storage.js";
 import { createStreams } from "./streams.js";
+import { awaitable } from "./waits.js";
+
+const minWaiting = 500; // messages that may wait for other runs, unless the concurrency is higher
+const retryPause = 5000; // ms after an error of a background task
+const repairInterval = 3_600_000;
+
+const unnamedWarning =
+  "@hawserdb/workflow: $HAWSER_WORKFLOW_DEPLOYMENT is not set, so after a deploy the new code continues the waiting runs, " +
+  "and may repeat or skip steps such as payments. Set it to the name of this build, such as its commit.";
 
 /** Options for `createWorld`. */
 export interface WorldOptions {
@@ -27,12 +43,22 @@ export interface WorldOptions {
    */
   prefix?: string;
   /**
+   * The name of this immutable build, such as its commit. A run executes only on servers of the
+   * deployment that started it. Default: `$HAWSER_WORKFLOW_DEPLOYMENT`, or `hawser` for all builds.
+   */
+  deployment?: string;
+  /**
    * The address of the server that runs the workflows. Default: `$WORKFLOW_LOCAL_BASE_URL`, or this
    * process's own server.
    */
   baseUrl?: string;
-  /** The number of messages that this process handles concurrently. Default: 100. */
+  /**
+   * The number of messages that this process handles concurrently. A message that waits for another
+   * run does not count. Default: 100.
+   */
   concurrency?: number;
+  /** The time in ms for which `close()` waits for running steps. Default: 25,000. */
+  grace?: number;
   /**
    * The time in ms after a worker's last renewal until another worker gets its messages. Default:
    * 10,000.
@@ -40,47 +66,112 @@ export interface WorldOptions {
   ttl?: number;
 }
 
-/** Returns a World. The process works on the queue from `start()` until `close()`. */
+/**
+ * Returns a World. The process works on the queue from `start()` until `close()`. If
+ * `$HAWSER_WORKFLOW_KEY_FILE` is set, the payloads of new runs are encrypted. It throws if an option
+ * or the key file is invalid.
+ */
 export function createWorld(options: WorldOptions = {}): World & Required<Pick<World, "start" | "close">> {
   const {
     hawser = new Hawser(),
     prefix = process.env.HAWSER_WORKFLOW_PREFIX || "workflow",
+    deployment: named = process.env.HAWSER_WORKFLOW_DEPLOYMENT || undefined,
     baseUrl = process.env.WORKFLOW_LOCAL_BASE_URL || undefined,
-    ...limits
+    concurrency = 100,
+    grace = 25_000,
+    ttl = 10_000,
   } = optionsOf(options);
-  const closed = new AbortController();
-  setMaxListeners(0, closed.signal); // remove the listener limit, because each queue message adds a listener
-  const onError = (error: unknown) => console.error(`@hawserdb/workflow will retry after: ${error}`);
-  const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { ...limits, onError });
-  const { runs, steps, events, hooks } = createStorage(hawser, prefix);
-  const { createQueueHandler, ...queue } = createQueue(jobs);
-  let working: Promise<void> | undefined;
+  const deployment = named ?? defaultDeployment;
+  const problem = deploymentProblem(deployment);
+  if (problem) throw new RangeError(problem);
+  if (!(grace >= 0)) throw new RangeError(`grace must be at least 0 ms, not ${grace}`);
+
+  const shutdown = new Shutdown();
+  const { closing, closed } = shutdown;
+  const keys = new Keys(process.env.HAWSER_WORKFLOW_KEY_FILE || undefined);
+  const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { concurrency, ttl, topic: topicOf(deployment), onError: logRetry });
+  const catalog = new Catalog(hawser, prefix);
+  const deployments = new Deployments(hawser, prefix);
+  const { runs, steps, events, hooks, retag } = createStorage(hawser, prefix, catalog, keys);
+  const { createQueueHandler, ...queue } = createQueue({ hawser, prefix, deployment, jobs, keys, shutdown });
+  const tasks: Promise<void>[] = [];
+  let started: Promise<void> | undefined;
+
+  async function start(): Promise<void> {
+    if (closing.aborted) return;
+    if (!named && process.env.NODE_ENV === "production") console.warn(unnamedWarning);
+    const follower = new Follower({ baseUrl, maxWaiting: Math.max(minWaiting, concurrency), signal: closed });
+    const following = jobs.follow((...args) => follower.offer(...args), closing);
+    shutdown.track(following);
+    const register = async () => (deployment === defaultDeployment ? undefined : deployments.register(deployment));
+    const registered = register();
+    tasks.push(
+      following,
+      registered.catch(() => repeat(closing, register)),
+      repeat(closed, () => deployments.announce(deployment, ttl, closed).then(() => 0)),
+      repeat(closing, repairIndex),
+    );
+    await registered.catch(logRetry); // a server also starts during an outage
+  }
+
+  /** Repairs the runs of 0.4.0. A server of the default deployment always checks them, because it may follow a downgrade. */
+  async function repairIndex(): Promise<number | undefined> {
+    if (deployment !== defaultDeployment && (await catalog.isComplete())) return undefined;
+    if (await catalog.repair(retag, closing)) return undefined;
+    await deleteOldTimers(hawser, prefix, closing);
+    return repairInterval;
+  }
+
+  /** Returns the id of a run's secret. A run that does not exist yet gets the current secret. */
+  async function keyIdOfRun(run: WorkflowRun | string): Promise<string | undefined> {
+    if (typeof run !== "string") return keyIdOf(run.executionContext);
+    const delivery = currentDelivery();
+    if (delivery?.runId === run) return delivery.keyId;
+    if (!keys.currentId) return undefined;
+    try {
+      return keyIdOf((await runs.get(run, { resolveData: "none" })).executionContext);
+    } catch (error) {
+      if (WorkflowRunNotFoundError.is(error)) return keys.currentId;
+      throw error;
+    }
+  }
+
   return {
     specVersion: mintedSpecVersion(),
-    capabilities: { hookResumeDedup: true },
-    runs: translated(runs),
+    capabilities: { hookResumeDedup: true, deploymentAffinity: true },
+    runs: translated(awaitable(runs, hawser, prefix, closed)),
     steps: translated(steps),
-    events: translated(events),
+    events: translated(protectingSteps(events, shutdown)),
     hooks: translated(hooks),
-    streams: translated(createStreams(hawser, prefix, closed.signal)),
-    ...translated(queue),
+    streams: translated(createStreams(hawser, prefix, closed)),
+    ...translated({
+      ...queue,
+      resolveLatestDeploymentId: async () => (await deployments.latest()) ?? deployment,
+      async getEncryptionKeyForRun(run: WorkflowRun | string) {
+        const keyId = await keyIdOfRun(run);
+        return keyId ? keys.keyOf(typeof run === "string" ? run : run.runId, keyId) : undefined;
+      },
+    }),
     createQueueHandler,
-    async start() {
-      working ??= jobs.follow((name, job) => offer(baseUrl, name, job.payload, closed.signal), closed.signal);
+    start() {
+      started ??= start();
+      return started;
     },
     async close() {
-      closed.abort();
-      await working;
+      await shutdown.close(grace);
+      await Promise.all(tasks);
     },
   };
 }
 
-/** Gives Hawser's errors a status. The runtime retries after a 503, and would fail the run for an error that it does not know. */
-function translated<T extends object>(methods: T): T {
-  const translate = (cause: unknown) => {
-    if (!(cause instanceof HawserError)) throw cause;
-    throw new WorkflowWorldError(cause.message, { status: ["invalid", "too_large"].includes(cause.code) ? 400 : 503, cause });
-  };
-  const wrapped = Object.entries(methods).map(([name, call]) => [name, (...args: unknown[]) => call(...args).catch(translate)]);
-  return Object.fromEntries(wrapped);
+/** Runs a task again after an error, and after the number of ms that it returns, until the signal aborts. */
+async function repeat(signal: AbortSignal, task: () => Promise<unknown>): Promise<void> {
+  while (!signal.aborted) {
+    const delay = await task().catch((error) => {
+      if (!signal.aborted) logRetry(error);
+      return retryPause;
+    });
+    if (typeof delay !== "number") return;
+    await pause(delay, signal);
+  }
 }

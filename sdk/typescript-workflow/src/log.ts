@@ -43,8 +43,15 @@ export class Log {
   /** Maps each `resumeId` to the id of the event that carried it. */
   readonly resumes = new Map<string, string>();
 
+  readonly #openSteps = new Set<string>();
+
   get isOver(): boolean {
     return !this.run || isTerminalWorkflowRunStatus(this.run.status);
+  }
+
+  /** Whether the run has an open hook or sleep, and no unfinished step. */
+  get isWaiting(): boolean {
+    return this.#openSteps.size === 0 && this.hooks.size + this.waits.size > 0;
   }
 
   /**
@@ -115,6 +122,8 @@ export class Log {
     const before = this.steps.get(id);
     const step = (fields: Partial<Step>) => void this.steps.set(id, { ...before, ...fields, updatedAt: now } as Step);
     if (id && creations.includes(event.eventType)) this.created.add(id);
+    if (event.eventType === "step_created") this.#openSteps.add(id);
+    if (event.eventType === "step_completed" || event.eventType === "step_failed") this.#openSteps.delete(id);
     if (event.resumeId) this.resumes.set(event.resumeId, event.eventId);
     // biome-ignore format: the cases are aligned as a table
     switch (event.eventType) {

@@ -1,18 +1,23 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// The workflow queue, which stores each message as a Hawser job. When a job is due, a worker
-// process notifies its own HTTP server, and the server's handler locks and runs the job. The
-// process that runs a step therefore holds the job's lock, and a request from outside cannot forge
-// a message.
+// The workflow queue, which stores each message as a Hawser job. The job's topic is the deployment
+// that must run it. When a job is due, a follower of that deployment notifies its HTTP server, and
+// the server's handler locks and runs the job. The process that runs a step therefore holds the
+// job's lock, and a request from outside cannot forge a message.
 
-import { request as http } from "node:http";
-import { request as https } from "node:https";
-import { text } from "node:stream/consumers";
-import { createWorkflowBaseUrl, createWorkflowHealthEndpoint, createWorkflowUrl } from "@workflow/utils";
-import { getWorkflowPort } from "@workflow/utils/get-port";
+import { WorkflowWorldError } from "@workflow/errors";
 import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/world";
-import type { Jobs } from "hawserdb/records";
+import { type Hawser, hasCode } from "hawserdb";
+import { decodeRow, type Job, type Jobs } from "hawserdb/records";
+import { currentDelivery, Delivery } from "./delivery.js";
+import { deploymentProblem } from "./deployments.js";
+import { logRetry } from "./errors.js";
+import { type Keys, keyIdOf } from "./keys.js";
+import { defaultDeployment, hasEnded, newestOf, runNameOf, tagOf, tagValue, versionsBelow } from "./metadata.js";
+import type { Shutdown } from "./shutdown.js";
+
+const handoverDelay = 500; // ms until another server may continue the message of a closing server
 
 /** A queued message. */
 export interface Message {
@@ -20,49 +25,198 @@ export interface Message {
   message: QueuePayload;
 }
 
+/**
+ * The body of a follower's request. The handler responds with 204 when it has run the job, and with
+ * 409 and a reason if another server must run the job. If the message begins to wait for other runs,
+ * the handler responds with 200 instead. It then streams one line with the JSON array of the awaited
+ * runs whenever they change, and ends the response when it has run the job.
+ */
+export interface JobRequest {
+  /** The name of a job of the default deployment. */
+  job?: string;
+  /** The name of a job of a named deployment. A server of 0.4.0 does not know this field, and so refuses the job. */
+  pinnedJob?: string;
+  queueName: string;
+  runId?: string | undefined;
+  /** Whether the follower accepts the status 200. A follower of 0.4.0 does not. */
+  readsWaits?: boolean;
+}
+
+/** The parts of a World that its queue uses. */
+export interface QueueContext {
+  hawser: Hawser;
+  prefix: string;
+  deployment: string;
+  jobs: Jobs<Message>;
+  keys: Keys;
+  shutdown: Shutdown;
+}
+
+/** The reason why another server must run a job. */
+class Refusal extends Error {}
+
+/** Returns the topic of a deployment's jobs. */
+export const topicOf = (deployment: string) => (deployment === defaultDeployment ? undefined : deployment);
+
+/** Returns the id of the run to which a message belongs. */
+export const runIdOf = (message: QueuePayload) => ("__healthCheck" in message ? undefined : message.runId);
+
 /** Returns a queue that keeps its messages as jobs. */
-export function createQueue(jobs: Jobs<Message>): Queue {
+export function createQueue(context: QueueContext): Queue {
+  const { deployment, jobs, keys } = context;
   return {
-    getDeploymentId: async () => "hawser",
-    async queue(queueName, message, { idempotencyKey, delaySeconds = 0 } = {}) {
-      const key = idempotencyKey && `${message.runId} ${idempotencyKey}`;
-      return { messageId: `msg_${await jobs.add({ queueName, message }, { key, delay: 1000 * delaySeconds })}` as MessageId };
+    getDeploymentId: async () => deployment,
+    async queue(queueName, given, { idempotencyKey, delaySeconds = 0, deploymentId = deployment } = {}) {
+      const problem = deploymentProblem(deploymentId);
+      if (problem) throw new WorkflowWorldError(problem, { status: 400 });
+      const runId = runIdOf(given);
+      const id = await jobs.add(
+        { queueName, message: withKeyId(given, keys) },
+        {
+          key: idempotencyKey && `${runId} ${idempotencyKey}`,
+          delay: 1000 * delaySeconds,
+          topic: topicOf(deploymentId),
+          tags: runId ? [tagOf("run", runId)] : undefined,
+        },
+      );
+      return { messageId: `msg_${id}` as MessageId };
     },
-    createQueueHandler: (prefix, handler) => async (request) => {
-      const { job, queueName } = (await request.json().catch(() => undefined)) ?? {};
-      if (!jobs.covers(job) || !String(queueName).startsWith(prefix)) {
-        return new Response(`this route accepts only jobs from the queues ${prefix}*`, { status: 400 });
+    createQueueHandler: (queuePrefix, handler) => async (request) => {
+      const body: Partial<JobRequest> = (await request.json().catch(() => undefined)) ?? {};
+      const name = body.pinnedJob ?? body.job ?? "";
+      if (!jobs.covers(name) || !String(body.queueName).startsWith(queuePrefix)) {
+        return new Response(`this route accepts only jobs from the queues ${queuePrefix}*`, { status: 400 });
       }
-      await jobs.take(job, async ({ id, attempt, payload: { message, queueName } }) => {
-        const result = await handler(message, { attempt, queueName, messageId: `msg_${id}` as MessageId });
-        const { timeoutSeconds } = (result ?? {}) as { timeoutSeconds?: number };
-        return typeof timeoutSeconds === "number" ? 1000 * timeoutSeconds : undefined;
-      });
-      return new Response(null, { status: 204 });
+      return respond(Boolean(body.readsWaits), (delivery) => deliver(context, name, delivery, handler));
     },
   };
 }
 
-/**
- * Asks the server to run a job, and waits until it finishes. It avoids `fetch`, which would time
- * out after five minutes.
- */
-export async function offer(baseUrl: string | undefined, job: string, { queueName, message }: Message, signal: AbortSignal) {
-  const url = createWorkflowUrl(baseUrl ?? (await ownUrl()), { type: "flow" });
-  await new Promise<void>((resolve, reject) => {
-    const options = { method: "POST", headers: { "Content-Type": "application/json" }, signal };
-    const request = (url.startsWith("https:") ? https : http)(url, options, (answer) => {
-      const refused = (body: string) =>
-        // The headers may contain Retry-After, which the queue honours.
-        reject(Object.assign(new Error(`POST ${url}: ${answer.statusCode} ${body.slice(0, 200)}`), { headers: answer.headers }));
-      text(answer).then((body) => (answer.statusCode === 204 ? resolve() : refused(body)), reject);
+/** Returns a message in which the process that starts a run determines the run's secret. */
+function withKeyId(message: QueuePayload, keys: Keys): QueuePayload {
+  // Given the id of a new run, the target of a health check would choose the secret.
+  if ("__healthCheck" in message) return { ...message, runId: undefined };
+  if (!message.runInput || !keys.currentId) return message;
+  return { ...message, runInput: { ...message.runInput, executionContext: keys.stamp(message.runInput.executionContext) } };
+}
+
+/** Runs a delivery, and returns the response that `JobRequest` describes. */
+function respond(readsWaits: boolean, work: (delivery: Delivery) => Promise<void>): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    let stream: ReadableStreamDefaultController<Uint8Array> | undefined;
+    let isCancelled = false;
+    const beginStream = () => {
+      const body = new ReadableStream<Uint8Array>({
+        start(controller) {
+          stream = controller;
+        },
+        cancel() {
+          isCancelled = true;
+        },
+      });
+      const headers = { "Content-Type": "application/jsonl", "Cache-Control": "no-transform", "X-Accel-Buffering": "no" };
+      resolve(new Response(body, { headers }));
+    };
+    const delivery = new Delivery((runIds) => {
+      if (!readsWaits || isCancelled) return;
+      if (!stream) beginStream();
+      stream?.enqueue(new TextEncoder().encode(`${JSON.stringify(runIds)}\n`));
     });
-    request.on("error", reject).end(JSON.stringify({ job, queueName, runId: message.runId }));
+    const onError = (error: unknown) => {
+      if (stream) logRetry(error);
+      else if (error instanceof Refusal) resolve(new Response(error.message, { status: 409 }));
+      else reject(error);
+    };
+    void delivery
+      .run(() => work(delivery))
+      .catch(onError)
+      .then(() => {
+        if (!isCancelled) stream?.close();
+        resolve(new Response(null, { status: 204 }));
+      });
   });
 }
 
-async function ownUrl(): Promise<string> {
-  const port = process.env.PORT || (await getWorkflowPort({ endpoint: createWorkflowHealthEndpoint() }));
-  if (!port) throw new Error("this process has no workflow server yet; if it will not start one, set WORKFLOW_LOCAL_BASE_URL");
-  return createWorkflowBaseUrl(`http://localhost:${port}`);
+type Handler = Parameters<Queue["createQueueHandler"]>[1];
+
+/** Runs a job if it is due and not locked. It throws a `Refusal` if this server must not run the job. */
+async function deliver(context: QueueContext, name: string, delivery: Delivery, handler: Handler): Promise<void> {
+  const { hawser, prefix, deployment, jobs, keys, shutdown } = context;
+  if (shutdown.closing.aborted) throw new Refusal("the server is closing");
+  shutdown.track(delivery.ended);
+  const newestRun = async () => (delivery.runId ? newestOf(hawser, runNameOf(prefix, delivery.runId)) : undefined);
+  let isOver = false;
+
+  // A refusal does not count as an attempt, because the runtime fails a run after 48 attempts.
+  async function check({ topic = defaultDeployment, payload: { message } }: Job<Message>): Promise<void> {
+    if (topic !== deployment) {
+      throw new Refusal(
+        `a server of ${deployment} got a message for ${topic}; $WORKFLOW_LOCAL_BASE_URL must reach only one deployment`,
+      );
+    }
+    if ("__healthCheck" in message) return;
+    delivery.runId = message.runId;
+    const run = await newestRun();
+    isOver = hasEnded(run);
+    delivery.keyId = (run && tagValue(run, "key")) ?? keyIdOf(message.runInput?.executionContext);
+    try {
+      if (delivery.keyId && !isOver) keys.keyOf(message.runId, delivery.keyId);
+    } catch (error) {
+      throw new Refusal(`run ${message.runId} is encrypted, and ${(error as Error).message}`);
+    }
+  }
+
+  async function work({ id, attempt, payload }: Job<Message>, lost: AbortSignal): Promise<number | undefined> {
+    const { message, queueName } = payload;
+    delivery.lost = lost;
+    let result: unknown;
+    try {
+      // The runtime would begin the first step of a cancelled run before it reads the run.
+      if (!isOver) result = await handler(message, { attempt, queueName, messageId: `msg_${id}` as MessageId });
+    } catch (error) {
+      if (delivery.isHandedOver) return handoverDelay;
+      throw error;
+    }
+    const { timeoutSeconds } = (result ?? {}) as { timeoutSeconds?: number };
+    if (typeof timeoutSeconds === "number") return 1000 * timeoutSeconds;
+    if (delivery.runId && (isOver || hasEnded(await newestRun()))) await deleteJobs(hawser, prefix, delivery.runId, name);
+    return undefined;
+  }
+
+  await jobs.take(name, work, check);
+}
+
+/**
+ * Deletes the jobs of a run that has just ended, such as the timers of its sleeps. If a message of
+ * the run is being handled, its handler deletes them instead. It logs errors.
+ */
+export async function deleteJobsOfEndedRun(hawser: Hawser, prefix: string, runId: string): Promise<void> {
+  if (currentDelivery()?.runId === runId) return;
+  await deleteJobs(hawser, prefix, runId).catch((error) => {
+    console.error(`@hawserdb/workflow: run ${runId} has ended, but its timers remain until they are due: ${error}`);
+  });
+}
+
+/** Deletes the jobs without tags, which release 0.4.0 has queued, if their runs have ended. */
+export async function deleteOldTimers(hawser: Hawser, prefix: string, signal: AbortSignal): Promise<void> {
+  for await (const { agent, tags } of versionsBelow(hawser, `${prefix}/queue`)) {
+    signal.throwIfAborted();
+    const state = tags ? null : await hawser.agent(agent).load<Uint8Array | null>({ default: null });
+    const runId = state && runIdOf(decodeRow<Job<Message>>(new TextDecoder().decode(state)).payload.message);
+    if (runId && hasEnded(await newestOf(hawser, runNameOf(prefix, runId)))) await deleteJob(hawser, agent);
+  }
+}
+
+async function deleteJobs(hawser: Hawser, prefix: string, runId: string, except?: string): Promise<void> {
+  for await (const { agent } of versionsBelow(hawser, `${prefix}/queue`, tagOf("run", runId))) {
+    if (agent !== except) await deleteJob(hawser, agent);
+  }
+}
+
+async function deleteJob(hawser: Hawser, name: string): Promise<void> {
+  try {
+    await hawser.agent(name).delete();
+  } catch (error) {
+    if (!hasCode(error, "not_found", "conflict")) throw error; // after a conflict, a handler has the job and deletes it
+  }
 }

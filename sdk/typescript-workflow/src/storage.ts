@@ -12,93 +12,35 @@ import {
   type Event,
   type EventResult,
   type EventsResolveData,
-  getMaxEventsPerRun,
   type Hook,
+  isTerminalRunEventType,
   type PaginationOptions,
   requireEventSlot,
-  SPEC_VERSION_CURRENT,
   type Storage,
   slotToEventId,
-  stripEventDataRefs,
 } from "@workflow/world";
 import type { Hawser } from "hawserdb";
 import { Recent } from "hawserdb/adapter";
-import { decodeRow, encodeRow, Lines, Rows } from "hawserdb/records";
+import { decodeRow, Rows } from "hawserdb/records";
+import type { Catalog, RunQuery } from "./catalog.js";
+import type { Keys } from "./keys.js";
 import { Log } from "./log.js";
+import { deleteJobsOfEndedRun } from "./queue.js";
+import { eventOf, Run } from "./run.js";
+import { renewStreams } from "./streams.js";
 
 type Params = { resolveData?: EventsResolveData; pagination?: PaginationOptions };
 type Holder = { runId: string; hookId: string; token: string };
 
-/** The events of one run. */
-class Run extends Lines {
-  #log = new Log();
-  #added: readonly string[] = [];
-
-  /**
-   * Returns the run's state as derived from the events in `lines`. The result is valid until the
-   * next call. It decodes only the events that were added since the previous call.
-   */
-  logOf(runId: string, lines: readonly string[]): Log {
-    if (this.#added.at(-1) !== lines[this.#added.length - 1]) [this.#log, this.#added] = [new Log(), []];
-    for (const line of lines.slice(this.#added.length)) this.#log.add(decodeEvent(runId, line));
-    this.#added = lines;
-    return this.#log;
-  }
-
-  /**
-   * Loads the run's current event log, calls `pick` with it, and returns a deep copy of the result.
-   */
-  async withLog<T>(runId: string, pick: (log: Log) => T): Promise<T> {
-    const lines = await this.read();
-    return structuredClone(pick(this.logOf(runId, lines ?? [])));
-  }
-
-  /**
-   * Appends the events of a request. `conflictingRun` is the run, if any, that already holds the token of
-   * the hook to create.
-   */
-  async append(runId: string, request: AnyEventRequest, params: CreateEventParams, conflictingRun?: string) {
-    let result: EventResult = {};
-    let freed: Hook[] = [];
-    let labels = {};
-    const edit = (before: readonly string[]) => {
-      const log = this.logOf(runId, before);
-      const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
-      const repeated = log.resumes.get(resumeId ?? "");
-      const accepted: object[] = repeated ? [] : log.accept(runId, request);
-      if (conflictingRun && request.eventType === "hook_created") {
-        accepted[0] = {
-          ...request,
-          eventType: "hook_conflict",
-          eventData: { token: request.eventData.token, conflictingRunId: conflictingRun },
-        };
-      }
-      const stamp = { runId, resumeId, createdAt: new Date(), specVersion: request.specVersion ?? SPEC_VERSION_CURRENT };
-      const added = accepted.map((event, i) => encodeRow({ ...event, ...stamp, eventId: slotToEventId(before.length + i + 1) }));
-      const [open, lines, id] = [[...log.hooks.values()], [...before, ...added], request.correlationId ?? ""];
-      const { run, steps, hooks } = this.logOf(runId, lines);
-      freed = open.filter(({ hookId }) => !hooks.has(hookId));
-      labels = { status: run?.status, workflow: labelOf(run?.workflowName) };
-      const line = repeated ? lines[requireEventSlot(repeated) - 1] : added.at(-1);
-      const entities = /^(run|attr)_/.test(request.eventType) ? { run } : { step: steps.get(id), hook: hooks.get(id) };
-      result = {
-        ...structuredClone(entities),
-        ...(entities.run && { maxEvents: getMaxEventsPerRun() }),
-        ...(line && { event: eventOf(runId, line, params) }),
-        ...(request.eventType === "step_started" && added.length > 1 && { stepCreated: true }),
-        ...(added.length > 0 && unseen(runId, lines, params)),
-      } as EventResult;
-      return added.length > 0 ? lines : undefined;
-    };
-    await this.change(edit, () => labels);
-    return { result, freed };
-  }
-}
-
-/** Returns the runs, steps, events and hooks below a prefix. */
-export function createStorage(hawser: Hawser, prefix: string): Storage {
+/** Returns the runs, steps, events and hooks below a prefix. `retag` updates the labels and tags of a run's agents. */
+export function createStorage(
+  hawser: Hawser,
+  prefix: string,
+  catalog: Catalog,
+  keys: Keys,
+): Storage & { retag(name: string): Promise<void> } {
   const all = new Rows<Event>(hawser, `${prefix}/runs`);
-  const recent = new Recent((name) => new Run(hawser, name));
+  const recent = new Recent((name) => new Run(hawser, prefix, name));
   const runOf = (id: string) => recent.get(all.nameOf(id));
   const tokens = new Rows<Holder>(hawser, `${prefix}/hooks`);
   const withLog = <T>(id: string, pick: (log: Log) => T) => runOf(id).withLog(id, pick);
@@ -121,22 +63,39 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     return conflictingRun;
   }
 
-  async function create(id: string | null, request: AnyEventRequest, params: CreateEventParams = {}): Promise<EventResult> {
+  async function create(id: string | null, given: AnyEventRequest, params: CreateEventParams = {}): Promise<EventResult> {
     const runId = id || newRunId();
+    let request = given;
+    if (given.eventType === "run_created") {
+      request = { ...given, eventData: { ...given.eventData, executionContext: keys.stamp(given.eventData.executionContext) } };
+    }
+    if (given.eventType === "run_created" || given.eventType === "run_started") await catalog.prepare();
+    const isEnd = isTerminalRunEventType(request.eventType);
+    if (isEnd) await renewStreams(hawser, prefix, runId); // the old pages of an ended run would expire at once
     let conflictingRun: string | undefined;
     if (request.eventType === "hook_created") {
       await withLog(runId, (log) => log.accept(runId, request)); // validate the request first, so that a rejected hook reserves no token
       conflictingRun = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
-    const { result, freed } = await runOf(runId).append(runId, request, params, conflictingRun);
+    const { result, freed } = await runOf(runId).record(runId, request, params, conflictingRun);
     const release = ({ token, hookId }: Hook) =>
       tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
     await Promise.allSettled(freed.map(release)); // ignore failures, because the token of an ended hook counts as free anyway
+    if (isEnd) await deleteJobsOfEndedRun(hawser, prefix, runId);
     return result;
   }
 
+  async function retag(name: string): Promise<void> {
+    const run = recent.get(name);
+    const [first] = await run.read();
+    const runId = first && all.idOf(name, decodeRow<Event>(first).runId);
+    if (!runId) return;
+    if (await run.withLog(runId, (log) => log.isOver)) await renewStreams(hawser, prefix, runId);
+    await run.retag(runId);
+  }
+
   async function listEvents(params: Params & { runId: string; correlationId?: string }) {
-    const lines = (await runOf(params.runId).read()) ?? [];
+    const lines = await runOf(params.runId).read();
     const { correlationId: id, pagination } = params;
     let slots = lines.map((line, i) => [slotToEventId(i + 1), line] as const);
     if (id !== undefined) slots = slots.filter(([, line]) => decodeRow<Event>(line).correlationId === id);
@@ -155,17 +114,14 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
 
   const missing = (what: string) => fail(new WorkflowWorldError(`${what} not found`, { status: 404 }));
   return {
+    retag,
     runs: {
       get: async (id: string, params?: Params) =>
         shown((await withLog(id, (log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
-      async list(params: Params & { workflowName?: string; status?: string | string[] } = {}) {
-        const { workflowName, status } = params;
-        const matches = ({ labels }: { labels: Record<string, string> }) =>
-          (!workflowName || labels.workflow === labelOf(workflowName)) &&
-          (!status || [status].flat().includes(labels.status ?? ""));
-        const found = page((await all.list()).filter(matches), ({ name }) => name, params.pagination);
+      async list(params: Params & RunQuery = {}) {
+        const { names, ...found } = await catalog.find(params);
         const data = [];
-        for await (const [name, events] of all.readNamed(found.data.map(({ name }) => name))) {
+        for await (const [name, events] of all.readNamed(names)) {
           const runId = all.idOf(name, events[0]?.runId);
           if (!runId) continue;
           const log = new Log();
@@ -190,7 +146,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
       get: async (runId, id, params = {}) =>
         eventOf(
           runId,
-          (await runOf(runId).read())?.[requireEventSlot(id) - 1] ?? missing(`event "${id}" of run "${runId}"`),
+          (await runOf(runId).read())[requireEventSlot(id) - 1] ?? missing(`event "${id}" of run "${runId}"`),
           params,
         ),
       list: listEvents,
@@ -206,19 +162,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
         return { ...found, data: found.data.map((hook) => shown(hook, params)) };
       },
     },
-  } as Storage;
-}
-
-/**
- * Returns the events that the caller of an append has not seen yet. With `sinceCursor`, these are
- * all events after that cursor. Otherwise they are the events after the first `eventCount`,
- * excluding the event just appended.
- */
-function unseen(runId: string, lines: readonly string[], params: CreateEventParams) {
-  const { sinceCursor, eventCount = lines.length } = params;
-  const events = sinceCursor ? lines.slice(requireEventSlot(sinceCursor)) : lines.slice(eventCount, -1);
-  const cursor = sinceCursor ? slotToEventId(lines.length) : null;
-  return events.length > 0 && { events: events.map((line) => eventOf(runId, line, params)), cursor, hasMore: false };
+  } as ReturnType<typeof createStorage>;
 }
 
 /** Returns a page of items in the order of their keys, by default descending. A cursor is the last key of a page. */
@@ -235,13 +179,6 @@ function page<T>(items: T[], key: (item: T) => string, options: PaginationOption
  * which appears if the agent was copied from another token's agent.
  */
 const holderOf = (token: string, holders: Holder[]) => holders.find((holder) => holder.token === token);
-
-/** Parses an event of a run. In a copied run the stored `runId` names the original, so it is replaced. */
-const decodeEvent = (runId: string, line: string): Event => ({ ...decodeRow<Event>(line), runId });
-
-const eventOf = (runId: string, line: string, params: Params) =>
-  stripEventDataRefs(decodeEvent(runId, line), params.resolveData ?? "all");
-const labelOf = (workflowName = "") => workflowName.slice(-128).toWellFormed(); // 128 characters always fit into a label's 512 bytes
 
 /** Returns a run, step or hook with or without its payloads. */
 function shown<T extends object>(entity: T, params?: Params): T {

@@ -9,7 +9,11 @@ import { createHash } from "node:crypto";
 import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
-import { nameOf, Rows } from "hawserdb/records";
+import { Lines, nameOf, Rows } from "hawserdb/records";
+import { currentDelivery } from "./delivery.js";
+import { expiringWith } from "./metadata.js";
+
+const renewalsAtOnce = 8;
 
 type Page = (Uint8Array | null)[];
 
@@ -74,12 +78,12 @@ class Stream extends Remembered {
    * Appends chunks atomically, unless the stream is closed. `begin` is called before the first
    * chunk is saved.
    */
-  append(chunks: Page, begin: () => Promise<void>): Promise<void> {
+  append(chunks: Page, labels: Record<string, string>, begin: () => Promise<void>): Promise<void> {
     return this.inTurn(async () => {
       this.#last ??= await this.pageOf();
       for (let first = -1; first !== this.#last; ) {
         first = this.#last;
-        await this.#pages.change(String(first), async (page) => {
+        await new Rows<Page[number]>(this.#hawser, this.prefix, () => labels).change(String(first), async (page) => {
           if (first === 0 && page.length === 0) await begin();
           if (isFull(page)) this.#last = first + page.length;
           return isFull(page) || page.at(-1) === null ? page : [...page, ...chunks];
@@ -89,16 +93,40 @@ class Stream extends Remembered {
   }
 }
 
+/**
+ * Saves the agents of a run's streams again, so that their age for expiry counts from now. It is
+ * called just before the run ends.
+ */
+export async function renewStreams(hawser: Hawser, prefix: string, runId: string): Promise<void> {
+  const names = new Rows<string>(hawser, `${prefix}/streams`);
+  const streams = await names.read(runId);
+  if (streams.length === 0) return;
+  const agents = [names.nameOf(runId)];
+  for (const stream of streams) {
+    for (const { name } of await new Rows(hawser, pagesOf(`${prefix}/chunks`, stream)).list()) agents.push(name);
+  }
+  const labels = expiringWith(prefix, runId);
+  const renew = (name: string) =>
+    new Lines(hawser, name).change(
+      (lines) => (lines.length > 0 ? lines : undefined),
+      () => labels,
+    );
+  while (agents.length > 0) await Promise.all(agents.splice(0, renewalsAtOnce).map(renew));
+}
+
 /** Returns the streams below a prefix. Their readers end when the signal aborts. */
 export function createStreams(hawser: Hawser, prefix: string, signal: AbortSignal): Streamer["streams"] {
   const names = new Rows<string>(hawser, `${prefix}/streams`);
   const recent = new Recent((pages) => new Stream(hawser, pages));
   const streamOf = (name: string) => recent.get(pagesOf(`${prefix}/chunks`, name));
-  const append = (runId: string, name: string, chunks: (string | Uint8Array | null)[]) =>
-    streamOf(name).append(
+  async function append(runId: string, name: string, chunks: (string | Uint8Array | null)[]): Promise<void> {
+    const labels = expiringWith(prefix, runId);
+    await streamOf(name).append(
       chunks.map((chunk) => (typeof chunk === "string" ? new TextEncoder().encode(chunk) : chunk)),
-      () => names.change(runId, (known) => [...new Set([...known, name])]),
+      labels,
+      () => new Rows<string>(hawser, `${prefix}/streams`, () => labels).change(runId, (known) => [...new Set([...known, name])]),
     );
+  }
   async function getInfo(_runId: string, name: string) {
     const { end, done } = await streamOf(name).read(await streamOf(name).pageOf());
     return { tailIndex: end - 1, done };
@@ -132,6 +160,7 @@ export function createStreams(hawser: Hawser, prefix: string, signal: AbortSigna
       let index = start < 0 ? Math.max((await getInfo(runId, name)).tailIndex + 1 + start, 0) : start;
       let first = await stream.pageOf(index);
       const cancelled = new AbortController();
+      const delivery = currentDelivery();
       let saves: Watch | undefined;
       async function pull(reader: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
         while (!cancelled.signal.aborted) {
@@ -143,7 +172,7 @@ export function createStreams(hawser: Hawser, prefix: string, signal: AbortSigna
           if (chunks.length > 0) return;
           if (more) continue;
           signal.throwIfAborted();
-          if (saves) await saves.next();
+          if (saves) await saves.next().finally(delivery?.beginWait(runId));
           else saves = await hawser.watch({ prefix: stream.prefix, signal: AbortSignal.any([signal, cancelled.signal]) });
         }
       }

@@ -3,10 +3,13 @@
 
 // Workflows in the real runtime, built by its compiler, in worker processes, against the cluster in $HAWSER_URL.
 
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getHookByToken, resumeHook, start } from "workflow/api";
 import { getWorld, setWorld } from "workflow/runtime";
+import { Hawser } from "../../typescript/dist/src/index.js";
 import { relayTo } from "../../typescript/dist/test/relay.js";
 import { AppServer, workflowOf } from "./app.ts";
 
@@ -41,7 +44,33 @@ test("the guide's workflow waits for its approval while no worker lives", async 
   await resumeHook("order-17", "approved");
   await worker();
   expect(await run.returnValue).toBe("order-17 is approved");
-  expect(times("charged order-17")).toBe(1);
+  expect(printed.filter((line) => line.startsWith("charged order-17 with the key step_"))).toHaveLength(1);
+});
+
+test("with a key file no payload is readable, and a worker without the key leaves the run waiting", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/hawser-keys-`);
+  writeFileSync(`${folder}/keys`, crypto.randomUUID());
+  const kill = await worker();
+  vi.stubEnv("HAWSER_WORKFLOW_KEY_FILE", `${folder}/keys`);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(folder, { recursive: true });
+  });
+  const run = await start(workflowOf("order", "order"), ["order-18"]);
+  const locked = await (await getWorld()).runs.get(run.runId);
+  expect(locked.executionContext?.features).toEqual({ encryption: true });
+  const hawser = new Hawser();
+  const queue = async () =>
+    (await hawser.call("GET", "queues", { query: { prefix: process.env.HAWSER_WORKFLOW_PREFIX } })).json();
+  await until(async () => expect(await queue()).toMatchObject({ queues: [{ sleeping: 1 }] }));
+  expect([await run.status, printed]).toEqual(["pending", []]);
+  await kill();
+  await worker();
+  await until(() => resumeHook("order-18", "approved"));
+  expect(await run.returnValue).toBe("order-18 is approved");
+  const stored = await hawser.agent(`${process.env.HAWSER_WORKFLOW_PREFIX}/runs/${run.runId}`).load<Uint8Array>();
+  const payloads = Array.from(new TextDecoder().decode(stored).matchAll(/"~B([^"]+)"/g), ([, base64]) => atob(base64 as string));
+  expect(payloads.map((payload) => payload.slice(0, 3))).toEqual(Array(5).fill("enc"));
 });
 
 test("after kill -9 another worker repeats only the step that was cut short", async () => {

@@ -1,0 +1,101 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Each run keeps the secret with which it started. The folder trial tests the encrypted payloads.
+
+import assert from "node:assert/strict";
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { after, test } from "node:test";
+import { begin, bytes, listen, namesBelow, queueName, until, type World, worldOf, write } from "./harness.js";
+
+const folder = mkdtempSync(`${tmpdir()}/hawser-keys-`);
+after(() => rmSync(folder, { recursive: true }));
+
+const [oldSecret, newSecret] = ["a".repeat(32), "b".repeat(44)];
+
+/** Calls `create` while the environment names a key file with the given text. */
+async function withKeys<T>(file: string, text: string, create: () => T): Promise<Awaited<T>> {
+  process.env.HAWSER_WORKFLOW_KEY_FILE = `${folder}/${file}`;
+  writeFileSync(process.env.HAWSER_WORKFLOW_KEY_FILE, text);
+  try {
+    return await create();
+  } finally {
+    delete process.env.HAWSER_WORKFLOW_KEY_FILE;
+  }
+}
+
+const keyOf = async (world: World, runId: string) => {
+  const key = await world.getEncryptionKeyForRun?.(runId);
+  return key && Buffer.from(key).toString("hex");
+};
+
+function create(world: World, runId: string, encryption: boolean) {
+  const executionContext = { features: { encryption } };
+  return write(world, runId, "run_created", undefined, {
+    deploymentId: "hawser",
+    workflowName: "order",
+    input: bytes,
+    executionContext,
+  });
+}
+
+test("a run keeps its key through a rotation, and a plain run stays plain", async () => {
+  const before = await withKeys("before", `${oldSecret}\n`, () => worldOf("rotation"));
+  const after = await withKeys("after", `# newest first\r\n${newSecret}\r\n\r\n${oldSecret}`, () => worldOf("rotation"));
+  const oldKey = await keyOf(before, "old");
+  assert.equal(oldKey, "3dec02a53c329eb9ed24828bb7b68f178ed731b5158f6d3dc7b60507cd9dcd6a"); // stored runs depend on the derivation
+  assert.notEqual(await keyOf(before, "new"), oldKey);
+  const newKey = await keyOf(after, "new");
+  await create(before, "old", true);
+  await create(after, "new", true);
+  await create(worldOf("rotation"), "plain", false);
+  assert.deepEqual(
+    [await keyOf(after, "old"), await keyOf(after, "new"), await keyOf(after, "plain")],
+    [oldKey, newKey, undefined],
+  );
+  await assert.rejects(keyOf(before, "new"), {
+    status: 503,
+    message: /lacks the secret with the id [0-9a-f]{16}; add that secret to/,
+  });
+  const keyless = worldOf("rotation");
+  await assert.rejects(async () => keyless.getEncryptionKeyForRun?.(await keyless.runs.get("old")), { status: 503 });
+});
+
+test("a server without a run's secret leaves the run waiting, until the secret is in its file", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const starter = await withKeys("starter", newSecret, () => worldOf("missing"));
+  const expected = [`created 1 ${await keyOf(starter, "created")}`, `queued 1 ${await keyOf(starter, "queued")}`];
+  await create(starter, "created", true);
+  await starter.queue(queueName, { runId: "created" });
+  const runInput = { deploymentId: "hawser", workflowName: "order", input: bytes, specVersion: starter.specVersion };
+  await starter.queue(queueName, {
+    runId: "queued",
+    runInput: { ...runInput, executionContext: { features: { encryption: true } } },
+  });
+  await starter.queue(queueName, { runId: await begin(worldOf("missing"), "plain") });
+
+  const handled: string[] = [];
+  const handle = async (runId: string, world: World, attempt: number) =>
+    handled.push(`${runId} ${attempt} ${await keyOf(world, runId)}`);
+  const { world, statuses } = await withKeys("server", oldSecret, () => listen(t, "missing", handle, { concurrency: 1 }));
+  await world.start();
+  await until(() => handled.length === 1 && statuses.filter((status) => status === 409).length >= 2);
+  assert.deepEqual(handled.splice(0), ["plain 1 undefined"]);
+  assert.match(warn.mock.calls[0]?.arguments[0], /is encrypted, and this process lacks the secret/);
+  appendFileSync(`${folder}/server`, `\n${newSecret}`);
+  await until(async () => (await namesBelow("missing/queue")).length === 0);
+  assert.deepEqual(handled.sort(), expected);
+});
+
+test("an invalid key file is refused, and the error contains no secret", async () => {
+  for (const [text, message] of [
+    ["", /contains no secret/],
+    [`${oldSecret}\nhunter2`, /^(?!.*(hunter2|aaaa))line 2 of .* is not a secret/],
+  ] as const) {
+    await assert.rejects(
+      withKeys("invalid", text, () => worldOf("invalid")),
+      { message },
+    );
+  }
+});
