@@ -1,0 +1,38 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Runs the program in $PROGRAM. A server's environment therefore stands for the code of its build.
+
+import { createHook, getWorkflowMetadata, sleep } from "workflow";
+import { start } from "workflow/api";
+import type { Operation, Program } from "../generated/plan.ts";
+
+async function call(run: string, origin: number, name: string, previous: string, ms: number): Promise<string> {
+  "use step";
+  console.log(JSON.stringify({ run, origin, name, previous }));
+  await new Promise((resolve) => setTimeout(resolve, ms));
+  return `${name} of build ${process.env.BUILD}`;
+}
+
+/** `origin` is the build that started the run or its parent. */
+export async function generated(workflow: keyof Program, origin: number): Promise<unknown[]> {
+  "use workflow";
+  const run = getWorkflowMetadata().workflowRunId;
+
+  async function perform(operations: Operation[]): Promise<unknown[]> {
+    const results: unknown[] = [];
+    let previous = "";
+    for (const operation of operations) {
+      if (operation.kind === "step") {
+        results.push(await call(run, origin, operation.name, previous, operation.ms));
+        previous = operation.name;
+      } else if (operation.kind === "parallel") results.push(await Promise.all(operation.branches.map(perform)));
+      else if (operation.kind === "sleep") results.push(await sleep("1s").then(() => "slept"));
+      else if (operation.kind === "hook") results.push(await createHook({ token: `${run} ${operation.name}` }));
+      else results.push(await (await start(generated, ["child", origin])).returnValue);
+    }
+    return results;
+  }
+
+  return await perform((JSON.parse(process.env.PROGRAM as string) as Program)[workflow]);
+}
