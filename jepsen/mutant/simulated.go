@@ -123,11 +123,14 @@ func (s *logStore) writeLater(logs []*raft.Log) {
 			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
 		},
 		{
-			Name: "woken-early", Defect: "a sleeping agent is due 5 ms before its wake time",
+			Name: "woken-early", Defect: "a sleeping agent is claimed and woken 50 ms before its wake time",
 			By:   []string{"wake-ups"},
 			File: "fsm/queue/index.go", Change: []string{
-				"at, reason = max(r.wake, head.Created)", "if r.wake != never && r.wake > 0 {\nr.wake -= 5e6\n}\nat, reason = max(r.wake, head.Created)",
+				"at, reason = max(r.wake, head.Created)", "if r.wake != never && r.wake > 0 {\nr.wake -= 50e6\n}\nat, reason = max(r.wake, head.Created)",
 			},
+			Also: []Edit{{"client/agent/activation.go", []string{
+				"a := &activation{DueClaim: due,", "due.Time = due.Time.Add(50 * time.Millisecond)\na := &activation{DueClaim: due,",
+			}}},
 			Workloads: []string{"queues"}, Faults: []string{"slow-links"},
 		},
 		{
