@@ -128,8 +128,8 @@ class Generator:
         elif kind == "pool":
             op |= self.function(is_async) | self.some(chained=0.7, jitter=0.6) | {"width": rng.randint(1, 3)}
             op |= rng.choice([{}, {"group": True}, {"as_completed": True}, {"as_completed": True}])
-            op["body"] = [self.head("item") for _ in range(rng.randint(4, 8))]
-            self.size -= len(op["body"])
+            op["body"] = [self.head("item") for _ in range(rng.randint(3, 4) if "chained" in op else rng.randint(4, 8))]
+            self.size -= 0 if "chained" in op else len(op["body"])
         if programs.can_fail(op) and (is_branch or rng.random() < 0.55):
             op["handler"] = self.body(is_async, 2, 0, 1, is_branch)
         return op
