@@ -28,6 +28,7 @@ from model.stage import Stage
 PREFIX = "shop"
 CRASHES = {"kill", "pause", "kill-node", "pause-node", "restore"}
 MAX_FINAL_ROUNDS = 200
+MAX_LATE_POLLS = 200  # for a late outcome; after that the test answers the question itself
 
 
 def play(plan: Plan, stage: Stage) -> None:
@@ -139,6 +140,8 @@ class Director:
             self.answer_question(run, text)
 
     def answer_question(self, run: Run, text: str) -> None:
+        if text.endswith(DOUBT) and self.is_answered_late(run, text):
+            return
         if text.endswith(DOUBT):
             value, run.repeats = "again", run.repeats + 1
         elif (name := text.removesuffix("?")) in run.ops():
@@ -151,6 +154,19 @@ class Director:
         self.session.note("answer", f"{run.name} {text} {value}")
         with contextlib.suppress(*[hawserdb.Invalid] * text.endswith(DOUBT)):  # a late outcome has answered it
             durable.answer(run.id, value, question=text, hawser=self.hawser)
+
+    def is_answered_late(self, run: Run, text: str) -> bool:
+        """Give a worker that has lost a run time to record the outcome of its call, and report whether it has done so."""
+        resumed = self.session.observer.resumed - self.session.observer.gone
+        with self.stage.lock:
+            calls = [record.calls[-1] for record in run.records.values() if record.calls and not record.outcomes]
+            has_outcome = any(call.pid in resumed and call.is_interrupted and not call.is_held for call in calls)
+        for _ in range(MAX_LATE_POLLS if has_outcome else 0):
+            if text not in durable.status(run.id, hawser=self.hawser).questions:
+                self.session.note("late outcome", run.name)
+                return True
+            time.sleep(0.05)
+        return False
 
     def advance(self, event: Event) -> None:
         """Advance the clock past the next deadline, or by half the time until then."""

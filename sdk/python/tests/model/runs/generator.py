@@ -80,7 +80,7 @@ class Generator:
         self.failures = 0.4 * has(0.2, failures=1)
         self.once, self.stream = 0.3 * has(0.2, failures=0.4), 0.5 * has(0.2)
         if theme == "streams":
-            self.once, self.stream = 0.7, 0.9
+            self.once, self.stream, self.kinds = 0.7, 0.9, {"step": 10}  # the stream would expire during a wait
         self.edits = features.choice([1, 1, 2, 3]) * has(0.15, deploys=1)
         self.edited = [kind for kind in focus if kind in EDITS] if has(0.7) else []
         self.faults = {kind: weight for kind, weight in FAULTS.items() if has(0.3 if kind in ("kill", "outage") else 0.15)}
