@@ -192,6 +192,14 @@ def test_branches_keep_their_results_after_a_deploy(program, new):
     assert len(calls) == 3
 
 
+def test_equal_calls_of_consecutive_tasks_keep_their_order_if_a_deploy_shifts_the_tasks(program):
+    turn = "async def turn(needs_key):\n    return needs_key and await async_key()"
+    lines = "note(str([await asyncio.ensure_future(turn(each)) for each in TURNS][-2:]))", WAIT
+    program.deploy(*lines, top=f"{TOP}{turn}\nTURNS = [1, 1]")
+    assert program.deploy(*lines, top=f"{TOP}{turn}\nTURNS = [0, 0, 1, 1]") == "sleeping"
+    assert calls[0] == calls[1]
+
+
 def test_distinct_calls_keep_their_results_if_the_input_has_another_order(program):
     lines = "found = await asyncio.gather(*map(fetch, ORDERS.pop()))", WAIT, "return found"
     program.deploy(*lines, top="ORDERS = ['cba', 'abc']\n@durable.step\nasync def fetch(name):\n    return note(name)")

@@ -162,7 +162,7 @@ class Calls:
         """Report whether unchanged code has started the branch of a record, and that branch has not reached any operation."""
         record = self._records[key]
         label = label_of(record)
-        return "side" in record and label in op.branch.started and label not in self._active_branches and self._has_same_code(key)
+        return "side" in record and label in op.branch.running and label not in self._active_branches and self._has_same_code(key)
 
     def pop_ambiguous(self, key: str, *, is_settled: bool) -> list[str]:
         """Return the equal calls whose outcomes unnumbered branches may exchange with that of a record.

@@ -24,7 +24,7 @@ class Branch(NamedTuple):
     """The branch that has reached an operation or a question."""
 
     name: str = MAIN  # as in the field "branch"
-    started: Container[str] = (MAIN,)  # the labels of the scope's branches in this execution; it grows
+    running: Container[str] = (MAIN,)  # the labels of the scope's branches that have been started and have not ended
 
     @property
     def label(self) -> str:
@@ -53,5 +53,5 @@ class Owners:
             self._labels[identity].add(label)
 
     def is_reserved(self, identity: Hashable, label: str, caller: Branch) -> bool:
-        """Report whether a record must stay with its branch, because that branch exists and only labels tell its records apart."""
-        return label != caller.label and len(self._labels.get(identity, ())) > 1 and label in caller.started
+        """Report whether a record must stay with its branch, because that branch runs and only labels tell its records apart."""
+        return label != caller.label and len(self._labels.get(identity, ())) > 1 and label in caller.running

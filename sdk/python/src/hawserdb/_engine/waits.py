@@ -124,7 +124,7 @@ class Waits:
         """Report whether a record belongs to another branch, or to another source line that the program still has."""
         label = label_of(record)
         is_foreign = "side" in record and (label != op.branch.label or label == UNNUMBERED)
-        if is_foreign and (label in op.branch.started or record.get("code") == self._code.digest):
+        if is_foreign and (label in op.branch.running or record.get("code") == self._code.digest):
             return True
         return record.get("line", op.line) != op.line and self._code.has_line(record["line"])
 

@@ -39,20 +39,26 @@ class BranchLabels:
         self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         """The label of each task and thread that has a position."""
         self._sizes: collections.Counter[str] = collections.Counter()  # by group
+        self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         self._serials = itertools.count()
         self._first_callers: dict[Hashable, str] = {}  # by the identity of each call in an unnumbered branch
 
     def __contains__(self, label: object) -> bool:
-        """Report whether the program has started a branch."""
-        group, _, position = str(label).partition(".")
-        return label == MAIN or (position.isdecimal() and int(position) < self._sizes[group])
+        """Report whether the program has started a branch, and the branch has not ended."""
+        return label in self._running
 
-    def next_label(self, parent: str, function: str) -> str:
+    def begin(self, parent: str, function: str) -> str:
         """Return the label for a branch that the caller starts."""
         group = _group_of(parent, function)
+        label = f"{group}.{self._sizes[group]}"
         self._sizes[group] += 1
-        return f"{group}.{self._sizes[group] - 1}"
+        self._running.add(label)
+        return label
+
+    def end(self, label: str) -> None:
+        """Record that a branch has ended."""
+        self._running.discard(label)
 
     def of_caller(self) -> str:
         """Return the label of a caller that is not the scope's own task or thread."""

@@ -17,7 +17,7 @@ import inspect
 import sys
 import threading
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._engine.labels import MAIN
@@ -34,6 +34,7 @@ _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.
 
 _TASK_STARTERS = ("create_task", "ensure_future", "_ensure_future")  # functions of asyncio.tasks, like the next ones
 _UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")  # they start tasks in the order of a set
+_DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")  # each step has these tasks, which are not branches
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
 
@@ -81,24 +82,26 @@ def _parent_in(context: contextvars.Context | None) -> _Parent | None:
 
 
 @functools.cache
-def wrap_create_task(loop_class: type[asyncio.AbstractEventLoop]) -> None:
+def wrap_create_task(loop_class: Any) -> None:
     """Make the loops of a class label the tasks of runs. The tasks of a class that cannot be changed stay unnumbered."""
     create_task: Callable[..., Any] = loop_class.create_task
 
     @functools.wraps(create_task)
     def create_task_in_run(loop: Any, coro: Any, *args: Any, **kwargs: Any) -> Any:
-        parent = _parent_in(context_of_run())
+        parent = None if getattr(coro, "__qualname__", "") in _DRIVER_TASKS else _parent_in(context_of_run())
         starter = _asyncio_function_in(sys._getframe(1)) if parent else ""
         if not parent or starter in _UNORDERED:
             return create_task(loop, coro, *args, **kwargs)
         # From Python 3.12 on, wait_for starts no task, and a run must survive that upgrade.
-        label = parent.label if starter == "wait_for" else parent.labels.next_label(parent.label, getattr(coro, "__name__", ""))
+        label = parent.label if starter == "wait_for" else parent.labels.begin(parent.label, getattr(coro, "__name__", ""))
         task = create_task(loop, coro, *args, **kwargs)
         parent.labels.by_caller[task] = label
+        if label != parent.label:
+            task.add_done_callback(lambda _: parent.labels.end(label))
         return task
 
     with contextlib.suppress(TypeError):
-        loop_class.create_task = create_task_in_run  # type: ignore[method-assign]
+        loop_class.create_task = create_task_in_run
 
 
 def _asyncio_function_in(frame: types.FrameType | None) -> str:
@@ -118,7 +121,7 @@ def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
     return _original_as_completed(fs, *args, **kwargs)
 
 
-def _start(awaitable: Any) -> asyncio.Future[Any]:
+def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
     """Start an item of ``as_completed``. Because of this frame, the task does not count as started by asyncio."""
     return asyncio.ensure_future(awaitable)
 
@@ -136,7 +139,7 @@ def _wrap_submit() -> None:
         if not context or _has_own_interpreters(pool):
             return submit(pool, function, *args, **kwargs)
         parent = _parent_in(context)
-        label = parent.labels.next_label(parent.label, _name_of_call(function, args)) if parent else ""
+        label = parent.labels.begin(parent.label, _name_of_call(function, args)) if parent else ""
 
         def call_in_run() -> Any:
             thread = threading.current_thread()
@@ -148,7 +151,10 @@ def _wrap_submit() -> None:
             finally:
                 labels.pop(thread, None)
 
-        return submit(pool, call_in_run)
+        future = submit(pool, call_in_run)
+        if parent:
+            future.add_done_callback(lambda _: parent.labels.end(label))
+        return future
 
     concurrent.futures.ThreadPoolExecutor.submit = submit_in_run  # type: ignore[method-assign]
 

@@ -76,8 +76,9 @@ def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, 
 
 def runner_of(loop: asyncio.AbstractEventLoop) -> LoopRunner:
     """Return a runner for the loop of an application."""
-    if type(loop).create_task is not asyncio.BaseEventLoop.create_task:
-        wrap_create_task(type(loop))
+    loop_class: Any = type(loop)
+    if loop_class.create_task is not asyncio.BaseEventLoop.create_task:
+        wrap_create_task(loop_class)
     return lambda _, workflow: _submit(loop, workflow, Future()).result()
 
 

@@ -346,10 +346,6 @@ class Run:
 
         return remove
 
-    def _allows(self, question: str, data: Any) -> bool:
-        """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
-        return bool(self._ask(printable(question), ["yes", "no"], data=data) == "yes")
-
     def _is_in_old_part(self) -> bool:
         """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
         return self._execution.scope().is_in_old_part()

@@ -11,10 +11,17 @@ from __future__ import annotations
 
 import asyncio
 import enum
+import platform
 import threading
 import weakref
 from collections.abc import Iterator
 from typing import Any
+
+if not (hasattr(asyncio.Task, "_fut_waiter") and hasattr(asyncio.tasks, "_GatheringFuture")):
+    raise ImportError(
+        f"durable runs do not work with Python {platform.python_version()}: asyncio lacks Task._fut_waiter or "
+        "tasks._GatheringFuture; upgrade hawserdb, or use Python 3.10 to 3.14"
+    )
 
 
 class Awaits(enum.Enum):

@@ -138,7 +138,7 @@ class Process:
         lines = {line_of(op) for op in self.ops.values() if op["kind"] in programs.WAITS}
         code = Code(f"v{version}", functions.__contains__, lines.__contains__)
         self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
-        self.labels, self.racing = set(), []  # of all tasks so far; the tasks that continue in a random order
+        self.labels, self.racing = set(), []  # of the running tasks; the tasks that continue in a random order
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
         self.pending, self.timers = [], {}  # the slow work that the world has yet to end, and the time of each wait
         self.listeners = self.connections = self.calls = 0
@@ -183,6 +183,8 @@ class Process:
             while task := next((task for task in self.tasks if not task.is_done and task.is_ready()), None):
                 task.is_ready = next(task.flow, None)
                 task.is_done = task.is_ready is None
+                if task.is_done:
+                    self.labels.discard(task.label)
             if self.racing:
                 self.racing.pop(self.rng.randrange(len(self.racing)))
                 continue
