@@ -13,7 +13,19 @@ from typing import Any
 Plan = dict[str, Any]
 
 # The packages that generate plans, each with its share of an exploration. README.md describes their interface.
-SUBJECTS = {"runs": 5, "engine": 12, "limits": 4, "served": 2, "graphs": 4, "server": 1, "series": 2, "checks": 1, "costs": 1, "cluster": 0}
+SUBJECTS = {
+    "runs": 5,
+    "engine": 12,
+    "limits": 4,
+    "served": 2,
+    "graphs": 4,
+    "server": 1,
+    "series": 2,
+    "checks": 1,
+    "costs": 1,
+    "agents": 2,
+    "cluster": 0,
+}
 
 
 class Invalid(Exception):
