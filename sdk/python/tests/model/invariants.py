@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
 
 
 class Invariant(enum.Enum):
@@ -29,9 +28,8 @@ class Invariant(enum.Enum):
 
 
 class Violation(Exception):
-    """A broken invariant. ``facts`` are single words about the failed operation, which identify a known failure."""
+    """A broken invariant."""
 
-    def __init__(self, invariant: Invariant, check: str, message: str, facts: Iterable[str] = ()) -> None:
+    def __init__(self, invariant: Invariant, check: str, message: str) -> None:
         super().__init__(message)
         self.check = f"{invariant.name.lower()}/{check}"
-        self.facts = frozenset(facts)
