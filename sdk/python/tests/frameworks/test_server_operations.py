@@ -110,6 +110,9 @@ def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
     sdk.runs.wait(asking, "approval", input=say("hi"), if_not_exists="create")
     runs = [sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in ("a", hold.text, "c")]
     hold.await_workers()
+    cached = sdk.threads.create()["thread_id"]  # the process keeps its subgraph and the item in memory
+    sdk.runs.wait(cached, "nested", input=say("a"))
+    sdk.store.put_item(["restored"], "a", {})
     archive = node.backup()
     sdk.runs.wait(asking, "approval", command={"resume": "after the backup"})
     hold.release()
@@ -117,6 +120,9 @@ def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
     node.restore(archive)
     assert texts(list(sdk.runs.join_stream(thread, runs[-1]))[-1].data) == turns("a", hold.text, "c")
     assert texts(list(sdk.runs.join_stream(thread, runs[0]))[-1].data) == turns("a")
+    assert texts(sdk.runs.wait(cached, "nested", input=say("b"))) == turns("a", "b")
+    sdk.store.put_item(["restored"], "b", {})
+    assert len(sdk.store.search_items(["restored"])["items"]) == 2
     assert asking in [each["thread_id"] for each in sdk.threads.search(status="interrupted")]
     sdk.runs.wait(asking, "approval", command={"resume": "yes"})
     assert sdk.runs.wait(asking, "approval", command={"resume": "no"})["answers"] == ["yes", "no"]

@@ -17,7 +17,7 @@ from collections.abc import Callable, Collection, Mapping
 from time import time
 from typing import Any
 
-from .._base.errors import Conflict, NotFound
+from .._base.errors import Conflict, HawserError, NotFound
 from .._codec.state import JSON
 from .._store.agent import Agent, Unchanged
 from ._thread import MAX_CONFLICTS
@@ -121,9 +121,12 @@ class NamespaceItems:
                         self.size = self._agent._save_encoded(data, JSON, labels={**labels, EXPIRES: str(first)}).size
                     elif self._agent.head:
                         self._agent.delete()
-                except (Conflict, NotFound):
-                    if attempt == MAX_CONFLICTS:
+                except HawserError as error:
+                    is_restored = error.code == "wrong_generation"
+                    if attempt == MAX_CONFLICTS or not (is_restored or isinstance(error, (Conflict, NotFound))):
                         raise
+                    if is_restored:
+                        self._agent.head = 0  # the next read loads the items, even if their version has the same number
                 else:
                     self._items = items
                     break

@@ -339,6 +339,8 @@ class CheckpointLog:
         """Load the changes of other processes."""
         with self._lock:
             head = self.agent.head
+            if self.root and _differ_in_generation(self.agent, self.root.agent):
+                self._is_known = False  # the cluster was restored, and would reject a save that builds on the cached version
             try:
                 stored = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
@@ -568,3 +570,8 @@ def _versions(hawser: Client, name: str, limit: int | None = None, **query: Any)
         for version in hawser._pages("versions/" + name, "versions", query, limit):
             if version["state"] == "live" and ID in version["labels"]:
                 yield version
+
+
+def _differ_in_generation(first: Agent, second: Agent) -> bool:
+    """Report whether the cluster was restored between the last reads of two handles."""
+    return len({agent._seen.partition(".")[0] for agent in (first, second) if agent._seen}) > 1

@@ -13,7 +13,7 @@ from langgraph.types import PregelTask, StateSnapshot
 from starlette.exceptions import HTTPException
 
 from ._delivery import Delivery, Offer
-from ._saver import SavedAnswers, is_by_id
+from ._saver import SavedAnswers, ServerSaver, is_by_id
 from ._state import BREAKPOINT, Reader, checkpoint_id_of, questions
 from ._wire import Json
 from .compat import subgraph_of
@@ -68,7 +68,8 @@ async def _state_before_edits(reader: Reader, state: StateSnapshot, question: st
 
 
 async def _saved_answers(reader: Reader, checkpoint_id: str) -> Sequence[SavedAnswers]:
-    return await asyncio.to_thread(reader.graph.checkpointer.answers_since, reader.thread_id, checkpoint_id)
+    saver: ServerSaver = reader.graph.checkpointer
+    return await asyncio.to_thread(saver.answers_since, reader.thread_id, checkpoint_id)
 
 
 async def _offers(reader: Reader, before: StateSnapshot, edited: StateSnapshot, asker: PregelTask) -> list[Offer]:
@@ -143,7 +144,7 @@ async def plan_delivery(reader: Reader, command: Json, *, continues: bool) -> De
         delivery.is_unused |= found.get(question) == []
         delivery.offers += [offer._replace(answer=answer) for offer in found.get(question) or ()]
     if continues:
-        saver: Any = reader.graph.checkpointer
+        saver: ServerSaver = reader.graph.checkpointer
         if not by_id and await asyncio.to_thread(saver.has_answer_without_id, reader.thread_id):
             delivery.offers.append(Offer(checkpoint_id_of(state), command["resume"]))
         for offer in tuple(delivery.offers):

@@ -52,6 +52,11 @@ class _Server(uvicorn.Server):
         elif self.force_exit:
             self._is_forced.set()
 
+    def handle_first_signal(self, sig: int, frame: FrameType | None) -> None:
+        """Handle a signal while uvicorn's own handlers are not installed."""
+        if not self.should_exit:
+            self.handle_exit(sig, frame)
+
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Drain before the port closes, because a node may call the server."""
         self._backend.draining.set()
@@ -96,7 +101,7 @@ def listen(host: str, port: int, grace: float = GRACE, **options: Any) -> int:
     config = uvicorn.Config(app, host, port, ws="none", lifespan="on", timeout_graceful_shutdown=int(grace) + 2)
     server = _Server(config, backend, grace)
     for number in (signal.SIGTERM, signal.SIGINT):  # uvicorn raises the signal again after its shutdown
-        signal.signal(number, lambda number, frame: server.should_exit or server.handle_exit(number, frame))
+        signal.signal(number, server.handle_first_signal)
     gc.freeze()  # otherwise each full collection scans all imported modules, and stalls every stream
     server.run()
     return 0 if server.started and server.should_exit else 1

@@ -237,9 +237,10 @@ def _json_form(value: Any) -> object:
         return str(value)
     if isinstance(value, enum.Enum):
         return value.value
-    if type(value).__module__ == "numpy" and hasattr(value, "tolist"):
+    kind: Any = type(value)
+    if kind.__module__ == "numpy" and hasattr(value, "tolist"):
         return value.tolist()
-    if not isinstance(value, (SecretStr, SecretBytes)) and (adapter := _adapter(type(value))):  # all secrets have one form
+    if not isinstance(value, (SecretStr, SecretBytes)) and (adapter := _adapter(kind)):  # all secrets have one form
         with contextlib.suppress(Exception):
             return adapter.dump_python(value, mode="json", warnings="error")
     raise TypeError(f"{type(value).__name__} has no JSON form")
