@@ -49,8 +49,10 @@ def billing(run):
 
     def in_thread(order):
         turns[order].wait(120)
-        key = new_key()
-        turns[following[order]].set()
+        try:
+            key = new_key()
+        finally:
+            turns[following[order]].set()
         return charge(order, key)
 
     async def in_task(order):

@@ -90,13 +90,13 @@ class Calls:
         if not (has_outcome(record) or record.keys() & {"once", "unkept", "child", "cancelled"}):
             yield ("began",) if "began" in record else ("ready", anchor)
 
-    def adopt_spelling(self, op: Operation, portable: Spelling) -> None:
-        """Give a call the spelling under which another release of Python has recorded it."""
-        if op.spelling not in self._spellings and (recorded := self._by_portable.get(portable)):
-            op.function, op.origin = recorded.function, op.origin._replace(owner=recorded.owner, state=recorded.state)
-
     def note_reached(self, op: Operation) -> None:
-        """Record that the program has reached an operation."""
+        """Record that the program has reached an operation. A call adopts the spelling that another Python has recorded."""
+        spelling = op.spelling
+        portable = op.portable or spelling
+        if spelling not in self._spellings and portable in self._by_portable:
+            function, owner, state = self._by_portable[portable]
+            op.function, op.origin, op.portable = function, op.origin._replace(owner=owner, state=state), portable
         self._called.add(op.function)
         self._active_branches.add(op.branch.label)
 

@@ -57,11 +57,12 @@ class Identities:
     def _describe(self, step: Step) -> None:
         op, base = step.op, step.base
         base |= self.branches.locate(op.previous, op.branch, is_side=op.is_side, is_wait=op.is_wait)
+        if self._last:
+            self.calls.note_reached(op)
         if not op.is_wait:
-            portable = op.portable or op.spelling
-            self.calls.adopt_spelling(op, portable)
-            base |= {"fn": op.function} | ({"portable": list(portable)} if portable != op.spelling else {})
-        self.calls.note_reached(op)
+            base["fn"] = op.function
+        if op.portable and op.portable != op.spelling:
+            base["portable"] = list(op.portable)
         if not op.has_key:
             base |= {"wait": field_of(op), "line": op.line} if op.is_wait else {"call": True}
         if op.once:

@@ -195,11 +195,13 @@ class Matcher(Scope):
             yield from self.hold(step)
 
     def reconcile(self, step: Step) -> Flow[None]:
+        if not self.records:
+            return
         if step.key in self._unexpected:  # the next replay expects it here
             self.journal.put(step.key, without(step.record, "optional", "handles") | only(step.base, "handles"), last=True)
         if "wait" in step.record:
             yield from self._identities.adjust(step)
-        elif self.records and not step.op.is_wait and (not step.record or "bypassed" in step.record):
+        elif not step.op.is_wait and (not step.record or "bypassed" in step.record):
             yield from self._clear(step)
             self._bypass_unfinished(step)
         elif step.op.is_wait and not step.record:
@@ -208,7 +210,7 @@ class Matcher(Scope):
             yield from self._allow_exchange(step)
             if step.record["fn"] != step.op.function:  # the function has moved
                 self.journal.put(step.key, without(step.record, "portable") | only(step.base, "fn", "portable"))
-        if step.record and not step.op.has_key and (fields := step.op.branch.claim(step.record)):
+        if not step.op.has_key and step.record and (fields := step.op.branch.claim(step.record)):
             add_fields(self.journal, step.key, **fields)  # the later records of the branch must not overtake this one
 
     def _clear(self, step: Step) -> Flow[None]:

@@ -122,13 +122,14 @@ def _wrap(
             bound = signature().bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
         namesakes, state, owner = _modules[name].copy(), "", ""
-        portable = Spelling(portable_name)
+        portable = None if portable_name == full_name else Spelling(portable_name)
         if key:
             compared = [*(flatten(args, kwargs) if compared is None else compared), key(*args, **kwargs)]
         elif run._execution.journal.format >= 4:
             digests, portable_digests = digests_of(function, [*args, *kwargs.values()], is_method=is_method)
             owner, state = digests
-            portable = Spelling(portable_name, *portable_digests)
+            if portable or portable_digests != digests:
+                portable = Spelling(portable_name, *portable_digests)
         elif state := _state_of(function, [*args, *kwargs.values()]):
             owner = _state_of(function, [*args[:is_method]])
         origin = Origin(short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes)

@@ -101,7 +101,7 @@ class Step:
         self._command: commands.Command | None = None
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
         op = self._operation()
-        if op.branch.label == UNNUMBERED and not (op.has_key or op.is_wait):
+        if op.is_side and op.branch.label == UNNUMBERED and not (op.has_key or op.is_wait):
             execution.labels_of_caller().check_unnumbered_call(op.name, (op.function, op.args, op.origin.state), op.branch.name)
         self._state = scopes.Step(self._scope, op)
         self._feed(events.Reached())

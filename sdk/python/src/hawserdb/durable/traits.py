@@ -30,6 +30,9 @@ class Digests(NamedTuple):
     state: str
 
 
+NO_DIGESTS = Digests("", "")
+
+
 class Trait(NamedTuple):
     """The text of a value, and a text that is the same in all releases of Python. The two differ only for lambdas."""
 
@@ -46,13 +49,15 @@ def digests_of(function: Callable[..., Any], arguments: Sequence[Any], *, is_met
             if not isinstance(item, SIMPLE):
                 own += _label(item)
                 (own if is_method and not position else others).extend(_attributes(item))
+    if not (own or others):
+        return NO_DIGESTS, NO_DIGESTS
     texts, portable = [trait.text for trait in own + others], [trait.portable for trait in own + others]
     digests = _digests(texts, len(own))
     return digests, digests if portable == texts else _digests(portable, len(own))
 
 
 def _digests(texts: list[str], owned: int) -> Digests:
-    return Digests(short_digest(repr(texts[:owned])) if owned else "", short_digest(repr(texts)) if texts else "")
+    return Digests(short_digest(repr(texts[:owned])) if owned else "", short_digest(repr(texts)))
 
 
 def items_of(argument: Any) -> Iterator[Any]:
