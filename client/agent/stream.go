@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"unicode/utf8"
@@ -28,6 +29,10 @@ import (
 //
 // Stream may be called concurrently with itself, Effect and Ask, and within [Turn.Wait]. If the
 // cluster rejects a chunk, a later call returns the error, and the step fails.
+//
+// A full stream (hawser.ErrStorageFull) does not fail the step, because a retry would repeat the step's
+// calls. Instead, Stream logs a warning and drops the step's further chunks, and readers receive a reset
+// for its uncommitted chunks. The next step streams again.
 func (t *Turn[S]) Stream(ctx context.Context, value any) error {
 	o := &t.output
 	effect, _ := ctx.Value(effectKey{o}).(*effectOutput)
@@ -50,17 +55,43 @@ func (t *Turn[S]) Stream(ctx context.Context, value any) error {
 	case effect != nil:
 		e.Step, e.Attempt = effect.id, effect.attempt
 		effect.hasChunks.Store(true)
+	case o.isDropping:
 	case o.attempt == "":
 		o.attempt = rand.Text()
 		e.Attempt = o.attempt
 	default:
 		e.Attempt = o.attempt
 	}
-	o.mu.Unlock()
-	if err != nil {
+	if err != nil || o.isDropping {
+		o.mu.Unlock()
 		return err
 	}
-	return t.appendEntry(ctx, e)
+	w := t.writerLocked()
+	o.mu.Unlock()
+	return t.dropIfFull(ctx, w.Append(ctx, e))
+}
+
+// dropIfFull returns err, unless err reports that the stream is full. In that case it withdraws the
+// turn's uncommitted chunks, and makes Stream drop all further chunks of the step.
+func (t *Turn[S]) dropIfFull(ctx context.Context, err error) error {
+	if !errors.Is(err, hawser.ErrStorageFull) {
+		return err
+	}
+	o := &t.output
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.isDropping {
+		return nil
+	}
+	o.isDropping = true
+	t.ownership.cfg.Logger.Warn("the stream is full; the step continues without streaming", "agent", t.ownership.cfg.Name, "error", err)
+	t.ownership.closeStream() // the writer has stopped at the rejection
+	w := t.writerLocked()
+	if o.attempt == "" {
+		return nil
+	}
+	o.attempt = ""
+	return w.Append(ctx, hawser.StreamEntry{Reset: true}) // a new writer does not block, and a full stream accepts a reset
 }
 
 var errStreamOver error = &hawser.Error{Code: hawser.CodeInvalid, Op: "stream", Msg: "the step or effect has already returned"}
@@ -105,6 +136,8 @@ type output struct {
 	// attempt is the ID with which the chunks streamed since the step's last save are tagged. It is
 	// empty if there are no such chunks.
 	attempt string
+	// isDropping is true if the cluster has rejected an entry of this step because the stream is full.
+	isDropping bool
 	// If err is not nil, attempts to stream further chunks fail with it.
 	err error
 }
@@ -120,20 +153,32 @@ type effectOutput struct {
 	runes             runeJoiner
 }
 
-// appendEntry queues e for the agent's output stream. All steps share one stream writer for as long
-// as this process owns the agent.
-func (t *Turn[S]) appendEntry(ctx context.Context, e hawser.StreamEntry) error {
+// writerLocked returns the writer of the agent's output stream. All steps share one writer for as long
+// as this process owns the agent. The caller must hold t.output.mu.
+func (t *Turn[S]) writerLocked() *client.StreamWriter {
 	own := t.ownership
 	own.mu.Lock()
+	defer own.mu.Unlock()
 	if own.stream == nil {
 		own.stream = own.claim.StreamWriter(client.StreamOptions{TTL: own.cfg.StreamTTL})
 	}
-	w := own.stream
-	own.mu.Unlock()
+	t.output.writer = own.stream
+	return own.stream
+}
+
+// sendEntry appends an entry without values, and waits until the cluster has stored it. After the step
+// has dropped chunks, it sends a reset instead of a commit, because the text may be incomplete.
+func (t *Turn[S]) sendEntry(ctx context.Context, e hawser.StreamEntry) error {
 	t.output.mu.Lock()
-	t.output.writer = w
+	if t.output.isDropping {
+		e.Commit, e.Reset = false, true
+	}
+	w := t.writerLocked()
 	t.output.mu.Unlock()
-	return w.Append(ctx, e)
+	if err := w.Append(ctx, e); err != nil {
+		return err
+	}
+	return w.Flush(ctx)
 }
 
 // closeStream closes the writer of the agent's output stream. Appending another entry creates a new
@@ -157,7 +202,11 @@ func (t *Turn[S]) flushStream(ctx context.Context) ([]client.SaveOption, error) 
 	o.mu.Unlock()
 	if err == nil && w != nil {
 		defer t.ownership.tracker.saving()() // a step that waits for the cluster is not hung
-		err = w.Flush(ctx)
+		err = t.dropIfFull(ctx, w.Flush(ctx))
+	}
+	if err == nil && o.hasDropped() {
+		// Wait until the chunks are withdrawn. The cluster ignores a second reset.
+		return nil, t.dropIfFull(ctx, t.sendEntry(ctx, hawser.StreamEntry{Reset: true}))
 	}
 	if err != nil || attempt == "" {
 		return nil, err
@@ -181,10 +230,17 @@ func (t *Turn[S]) commitStream(ctx context.Context, err error) error {
 	if flushErr != nil {
 		return flushErr
 	}
-	if t.output.end() {
+	if t.output.end() || t.output.hasDropped() {
 		t.With(commit...)
 	}
 	return err
+}
+
+// hasDropped reports whether the step has dropped chunks because the stream is full.
+func (o *output) hasDropped() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.isDropping
 }
 
 // saved records the outcome of a save that the step made while it ran. If the outcome is unknown
@@ -220,8 +276,8 @@ func (t *Turn[S]) resetStream(ctx context.Context) {
 	if err := w.Flush(ctx); err != nil && ctx.Err() == nil { // a writer is unusable after an error, so close it; the next entry gets a new writer
 		t.ownership.closeStream()
 	}
-	if hasChunks && t.appendEntry(ctx, hawser.StreamEntry{Reset: true}) == nil {
-		_ = t.output.writer.Flush(ctx)
+	if hasChunks {
+		_ = t.sendEntry(ctx, hawser.StreamEntry{Reset: true})
 	}
 }
 
@@ -250,7 +306,9 @@ func (t *Turn[S]) streamingEffect(id string, run func(context.Context, string) (
 func (t *Turn[S]) endEffectStream(ctx context.Context, last hawser.StreamEntry) {
 	flushing, cancel := outlast(t.ownership.ctx, ctx, releaseTimeout)
 	defer cancel()
-	if t.appendEntry(flushing, last) == nil {
-		_, _ = t.flushStream(flushing) // the step's next flush reports an error
+	defer t.ownership.tracker.saving()() // a step that waits for the cluster is not hung
+	// The step's next flush reports any other error.
+	if err := t.sendEntry(flushing, last); errors.Is(err, hawser.ErrStorageFull) && t.dropIfFull(flushing, err) == nil {
+		_ = t.sendEntry(flushing, hawser.StreamEntry{Step: last.Step, Reset: true})
 	}
 }
