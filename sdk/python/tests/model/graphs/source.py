@@ -174,7 +174,10 @@ class Module:
         for part in block["body"]:
             if part["kind"] == "guardrail":
                 blocked = f'AIMessage("<written by {part["name"]}>", id=old.id)'
-                lines = ['old = state["messages"][-1]', f'return None if old.tool_calls else {{"messages": [{blocked}]}}']
+                lines = [
+                    'old = state["messages"][-1]',
+                    f'return None if old.type != "ai" or old.tool_calls else {{"messages": [{blocked}]}}',
+                ]
                 self._function(f"{part['name']}(state, runtime)", lines, "@after_model\n")
         parts = [part for part in block["body"] if part["kind"] in self.middleware]
         middleware = ", ".join(self.middleware[part["kind"]].format(name=part["name"], agent=name) for part in parts)
