@@ -62,7 +62,8 @@ export class ApprovedCalls {
     try {
       return sendable(await running) as Recorded<T>;
     } catch (error) {
-      if (hasCode(error, "effect_failed") && error.reason) error.message = error.reason; // as `NotDone` had it
+      // The model and the page get the same text from a replay as from the first call.
+      if (hasCode(error, "effect_failed") && error.reason) Object.assign(error, { name: "NotDone", message: error.reason });
       if (!isFinal(error, hasCalled)) {
         this.failure ??= { error };
         await this.close(); // otherwise streamText would report to the model that the call has failed

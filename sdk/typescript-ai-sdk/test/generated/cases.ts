@@ -10,13 +10,14 @@ const calling = (...calls: Call[]): Step => ({ parts: [], calls });
 const lookup = calling({ tool: "lookup", result: "text" });
 
 export const cases: Record<string, Plan> = {
-  "no result, a full stream, a timeout, and a model that always breaks": {
+  "no result, a full stream, a timeout, a model that always breaks, and a replayed decline": {
     chats: [
       { onUnknown: "ask", turns: [{ steps: [calling({ tool: "pay", result: "nothing" }), answer] }] },
       { onUnknown: "ask", streamBytes: 3000, turns: [{ steps: [lookup, { parts: ["text", "image"], calls: [] }] }] },
       { onUnknown: "ask", streamBytes: 0, turns: [{ steps: [calling({ tool: "pay", result: "set", isLost: true }), answer] }] },
       { onUnknown: "ask", turns: [{ steps: [lookup, { ...answer, failure: "timeout" }] }] },
       { onUnknown: "ask", turns: [{ steps: [{ ...answer, failure: "broken" }] }] },
+      { onUnknown: "ask", turns: [{ steps: [calling({ tool: "pay", result: "error", isLost: true }), answer] }] },
     ],
     faults: [],
   },

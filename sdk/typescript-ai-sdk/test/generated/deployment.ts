@@ -68,7 +68,7 @@ export class Deployment {
     worker.stderr?.on("data", (text) => {
       this.log += text;
     });
-    worker.on("error", () => {}); // a reply to a killed worker
+    const ignore = () => {}; // without a callback, a message to a killed worker emits an error, which fails the wait for its exit
     worker.on("message", ({ number, chat, event }: Question) => {
       const earlier = this.events[chat] as Event[];
       const isFirst = !earlier.some(({ type, at }) => type === event.type && at === event.at);
@@ -76,9 +76,9 @@ export class Deployment {
       this.#eventCount++;
       for (const fault of this.#plan.faults.filter(({ event }) => event === this.#eventCount))
         this.#recovery = this.#recovery.then(() => this.#inject(fault));
-      setImmediate(() => worker.send([number, isFirst])); // after the fault has begun
+      setImmediate(() => worker.send([number, isFirst], ignore)); // after the fault has begun
     });
-    worker.send(this.#plan);
+    worker.send(this.#plan, ignore);
     this.#worker = worker;
   }
 
