@@ -48,6 +48,8 @@ def add_crash_point(name):
         result = await method(*args)
         if result or args[0]._thread["open"]:
             crash_point(name)
+        while pathlib.Path(f"pause-{name}-{args[0]._thread_id}").exists():
+            await asyncio.sleep(0.02)
         return result
 
     setattr(Attempt, name, call)

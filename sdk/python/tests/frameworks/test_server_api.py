@@ -371,3 +371,14 @@ def test_a_sync_node_that_outlives_its_run_saves_nothing(server, sdk, thread):
     second.release()
     saved = HawserSaver(server.deployment.hawser).list({"configurable": {"thread_id": thread}})
     assert "too late" not in str([(each.checkpoint, each.pending_writes) for each in saved])
+
+
+def test_a_cancelled_node_cannot_write_to_the_store_while_its_worker_still_has_the_claims(server, sdk, thread):
+    hold, run = start_held(server, thread, "memory")
+    (pause := server.deployment.folder / f"pause-_end-{thread}").touch()
+    sdk.runs.cancel(thread, run)
+    until(lambda: sdk.runs.get(thread, run)["status"] == "interrupted")
+    hold.release()
+    until(lambda: list(server.deployment.folder.glob(f"done-{hold.text}*")))
+    pause.unlink()
+    assert sdk.store.search_items([hold.text])["items"] == []

@@ -14,6 +14,7 @@ import contextlib
 import functools
 
 from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
+from ...errors import OwnershipLost
 from . import _runs
 from ._auth import Caller
 from ._backend import Backend
@@ -59,6 +60,7 @@ class Attempt:
         self._backend, self._records, self._turn, self._excuses = backend, backend.records, turn, excuses
         self._thread_id = turn.agent.name.rpartition("/")[2]
         self._continues = False  # whether an earlier attempt has stored the run's input
+        self._is_stopped = False  # whether a cancellation or a timeout has stopped the graph
         self._has_returned = False  # whether the call of the graph has returned
 
     @property
@@ -113,6 +115,13 @@ class Attempt:
         self._turn.check()
         self._own.check()
 
+    def _check_graph(self) -> None:
+        """Raise OwnershipLost if the graph's code must not write. The claims outlast the end of a stopped run."""
+        if self._is_stopped:
+            raise OwnershipLost(f"run {self._run['run_id']} was stopped, so its nodes cannot write")
+        if not self._has_returned:  # a graph may leave tasks that update its memory
+            self._check()
+
     async def _begin(self) -> bool:
         """Count the attempt, and report whether the run is still open."""
         if not (entry := self._entry):
@@ -149,7 +158,7 @@ class Attempt:
             return Result({"status": "interrupted"})
         if message := crash_message(self._entry):
             return Result(failure("RunCrashed", message))
-        check_run.set(lambda: None if self._has_returned else self._check())  # a graph may leave tasks that update its memory
+        check_run.set(self._check_graph)
         timeout, entry = self._backend.run_timeout, self._entry
         roll_back = functools.partial(self._roll_back, entry["version"])
         execution = Execution(
@@ -157,6 +166,7 @@ class Attempt:
         )
         async with background(execution.result()) as graph, background(self._await_cancellation()) as cancellation:
             done, _ = await asyncio.wait([graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+            self._is_stopped = graph not in done
         if not done:
             return Result(failure("TimeoutError", f"the run has exceeded the server's --run-timeout of {timeout:g} s", "timeout"))
         if graph not in done:
