@@ -22,9 +22,12 @@ SOURCE = SDK / "python/src/hawserdb"
 ADAPTERS = ["a2a", "adk", "claude", "langchain", "langgraph", "openai", "pydantic_ai"]
 TYPESCRIPT = sorted(path.name for path in SDK.glob("typescript-*"))
 
-PRIVATE = re.compile(r"(?!__hawser_|__dataclass_|__[a-z]+__$|_(make|replace|asdict)$)_+[a-zA-Z]\w*")  # except Python's names
+PRIVATE = re.compile(r"(?!__hawser_|__dataclass_|__[a-z]+__$|_(make|replace|asdict|exit)$)_+[a-zA-Z]\w*")  # except Python's names
 STACK = re.compile(r"currentframe|getsource\w*|(extract|walk)_stack|linecache|(f|tb|gi|cr|ag)_(back|code|frame|globals|locals)")
-PRIVATE_IN_TYPESCRIPT = re.compile(r"""[."`](?!__hawser_)_+[a-zA-Z]\w*|\.prototype\.\w+ = |\.stack\b|"branch:to:|"join:""")
+# __healthCheck is a field of the Workflow SDK's public type QueuePayload.
+PRIVATE_IN_TYPESCRIPT = re.compile(
+    r"""[."`](?!__hawser_|__healthCheck")_+[a-zA-Z]\w*|\.prototype\.\w+ = |\.stack\b|"branch:to:|"join:"""
+)
 
 
 def files_of(adapter: str) -> list[Path]:
@@ -89,10 +92,19 @@ def is_private_use(node: ast.AST, foreign: set[str]) -> bool:
     return any(PRIVATE.fullmatch(part) or STACK.fullmatch(part) or "internal" in part for part in parts)
 
 
+def own_base_methods(kind: ast.ClassDef, foreign: set[str]) -> list[ast.AST]:
+    """Return each ``super().name`` in a class whose bases and name are Hawser's."""
+    if any(re.split(r"\W", ast.unparse(base))[0] in foreign for base in kind.bases):
+        return []
+    attributes = [node for node in ast.walk(kind) if isinstance(node, ast.Attribute) and node.attr in own_names()]
+    return [node for node in attributes if ast.unparse(node.value) == "super()"]
+
+
 def private_uses(source: str) -> list[str]:
     nodes, lines = list(ast.walk(ast.parse(source))), source.split("\n")
     foreign = {name for node in nodes for _, name in imports(node)}
-    numbers = {node.lineno for node in nodes if is_private_use(node, foreign)}
+    inherited = {node for kind in nodes if isinstance(kind, ast.ClassDef) for node in own_base_methods(kind, foreign)}
+    numbers = {node.lineno for node in nodes if node not in inherited and is_private_use(node, foreign)}
     return [f"{number}: {line.strip()}" for number, line in enumerate(lines, 1) if number in numbers or "method-assign" in line]
 
 
@@ -112,6 +124,7 @@ def test_private_parts_are_used_only_in_compat(adapter):
         "session._storage_update_marker = 1",
         "self._apply_temp_state()",
         "super()._close()",
+        "from library import Base\nclass Saver(Base):\n def close(self): super()._close()",
         "message.__pydantic_extra__",
         "config['__pregel_runtime']",
         "Spec(_records_unit_failures=True)",
