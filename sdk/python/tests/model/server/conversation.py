@@ -266,8 +266,9 @@ class Conversation:
         if last.cancel:
             return
         view = last.expected.view
-        right = "interrupted" if view.next or view.questions else "idle"
-        if last.fails and "wrong" not in last.request:
-            right = "error"
+        right = "error" if last.fails else "idle"
+        is_node_error = "wrong" not in last.request and last.expected.outcome["error"]
+        if (view.next or view.questions) and not is_node_error:  # a refused or unused answer leaves the thread waiting
+            right = "interrupted"
         if (status := self.remote.call("")["status"]) != right:
             raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}")

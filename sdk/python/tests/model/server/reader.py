@@ -98,7 +98,8 @@ class Reader(threading.Thread):
         errors = events["error"] + [each for each in events["lifecycle"] if each["event"] == "failed"]
         require(len(errors) == has_failed, "errors", f"the reader has the errors {errors}")
         require(f"event {STALE}" not in str(events), "stale", "the reader has the text of a former worker")
-        require("pii" in kinds or SECRET not in str(events), "private", "the reader has the text of a private model")
+        public = {name: data for name, data in events.items() if not name.startswith("events")}  # that mode ignores nostream
+        require("pii" in kinds or SECRET not in str(public), "private", "the reader has the text of a private model")
         if is_complete or not (has_failed or "parallel" in kinds):  # a state includes the finished tasks of an open step
             shown = messages_of({"messages": states[-1]}) if states else []
             require(shown == view.messages, "text", f"the reader shows {shown}")
