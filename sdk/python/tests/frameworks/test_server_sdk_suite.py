@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The integration tests in the source distribution of langgraph-sdk. They have deadlines of 5 s, so SHORT=1 omits them."""
+"""The integration tests in the source distribution of langgraph-sdk. They have deadlines of 5 s, so CI runs them alone."""
 
 from __future__ import annotations
 
