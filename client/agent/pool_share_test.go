@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 func membersOf(limits ...int) (members []poolMember) {
@@ -47,7 +49,8 @@ func TestShares(t *testing.T) {
 					t.Errorf("%s has %d, want %d", s.instance, by[s.instance], c.want[i])
 				}
 			}
-			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+			rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+			rng.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 			if again := shares(c.agents, members); len(by) != len(members) || !maps.Equal(by, again) {
 				t.Errorf("in another order it comes to %v, not %v", again, by)
 			}

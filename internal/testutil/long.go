@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Medium marks a test that needs more than two seconds, or builds a program. CI always runs it,
-// and runs a subset of these tests under the race detector.
+// Medium marks a test that needs more than two seconds, or builds a program. CI runs it, and
+// "make full" runs it under the race detector.
 func Medium(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -17,8 +17,8 @@ func Medium(t testing.TB) {
 	}
 }
 
-// Long marks a test that needs more than eight seconds. CI runs a subset of these tests, one at a
-// time. Call Long directly in the test function, where .ci/test finds it.
+// Long marks a test that needs more than eight seconds. "make full" runs it, and CI does
+// not. Call Long directly in the test function, where .ci/test finds it.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // an environment variable is needed, because go test has only one flag like -short

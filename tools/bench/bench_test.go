@@ -31,8 +31,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// systems defaults to Hawser alone, so that other systems cannot fail CI. "make long" selects them
-// all.
+// systems defaults to Hawser alone, so that other systems cannot fail CI. "make bench-test" selects
+// them all.
 var systems = flag.String("systems", "hawser", "the `SYSTEMS` of TestBench")
 
 // Claim: a system runs every workload that it supports, and all measurements are present. Method: a

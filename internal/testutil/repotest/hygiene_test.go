@@ -263,7 +263,7 @@ func tree(t *testing.T, extensions ...string) []string {
 // isForeign reports whether a directory holds build output, dependencies or test data. The list must work
 // in a copy without git, so it repeats the directories of the .gitignore files.
 func isForeign(dir string) bool {
-	names := []string{".git", ".swc", ".well-known", "__pycache__", "bin", "dist", "node_modules", "testdata"}
+	names := []string{".git", ".next", ".swc", ".well-known", "__pycache__", "bin", "dist", "node_modules", "testdata"}
 	return dir == "mine" || slices.Contains(names, filepath.Base(dir))
 }
 
