@@ -15,7 +15,7 @@ const { POST } = await import(new URL("../.well-known/workflow/v1/flow.mjs", imp
 process.env.PORT = await new Promise((resolve) => {
   serve({ fetch: POST, port: 0, hostname: "localhost" }, ({ port }) => resolve(String(port)));
 });
-process.once("SIGTERM", async () => {
+process.on("SIGTERM", async () => {
   setTimeout(() => console.log("grace ended"), grace - 1);
   await world.close();
   process.exit(0);
