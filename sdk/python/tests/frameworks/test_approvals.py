@@ -118,6 +118,15 @@ def test_decisions_that_0_4_0_has_recorded_count(hawser, monkeypatch, framework,
     assert sorted(calls) == expected
 
 
+@pytest.mark.parametrize("framework", ["langchain", "langchain_sync"])
+def test_the_repeat_of_a_refused_call_stays_refused_after_the_approval_is_removed(hawser, monkeypatch, framework):
+    run = start(hawser, workflow := workflow_of(framework, dict, [[tool("charge")]] * 2))
+    answer_all(hawser, workflow, run, {"charge": "no"})
+    require_approval(monkeypatch)
+    end(hawser, workflow, run)
+    assert calls == []
+
+
 def twice(framework, before=lambda key: None):
     """Return a workflow with two conversations, in which the model uses the same id for the same call."""
     turns = [[tool("charge")]]

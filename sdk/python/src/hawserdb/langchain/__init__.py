@@ -126,7 +126,10 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             return False
         if request.tool_call["name"] in self._ask:
             return True
-        call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
+        try:
+            call = _call_of(request)  # only its arguments show that a call repeats a refused call
+        except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
+            call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
         return Approvals(self._run).recorded(call) is Recorded.QUESTION
 
     def _decision_key(self, request: ToolCallRequest) -> tuple[int, str, str]:
