@@ -225,6 +225,13 @@ def test_equal_calls_of_unnumbered_branches_warn_and_ask(program, expression, ca
     assert len(calls) == 3
 
 
+@pytest.mark.parametrize(("operation", "name"), [("run.ask('Approve?')", "Approve?"), ("run.receive()", "(receive)")])
+def test_equal_questions_and_receives_of_unnumbered_branches_warn(program, operation, name, caplog):
+    lines = f"async def decide(): return await {operation}", "for each in asyncio.as_completed({decide(), decide()}): await each"
+    program.deploy(*lines)
+    assert f"parallel branches make equal calls of {name!r}" in caplog.text
+
+
 def test_unnumbered_branches_need_no_person_for_distinct_calls(program, caplog):
     begin(program, "await asyncio.to_thread(in_threads, lambda order: charge(order, ''))")
     assert (program.go(days=901), len(calls)) == ([[*"abc"]] * 2, 3)

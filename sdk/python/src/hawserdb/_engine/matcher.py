@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Decides when each operation of a run in format 4 continues: rules 4 to 6 of docs/reference/replay.md."""
+"""Decides when each operation of a run in format 4 continues: rules 4 to 7 of docs/reference/replay.md."""
 
 from __future__ import annotations
 

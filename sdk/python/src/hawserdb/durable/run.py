@@ -21,6 +21,7 @@ from .._codec.values import printable
 from .._engine import kinds
 from .._engine.events import Asked
 from .._engine.journal import is_answered, name_of_question
+from .._engine.labels import UNNUMBERED
 from .._engine.operation import Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
@@ -211,6 +212,8 @@ class Run:
         """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
         execution = self._execution
         scope, branch = execution.scope(), execution.branch_of(is_side=execution.is_side(branch_of_caller()))
+        if branch.label == UNNUMBERED:
+            execution.labels_of_caller().check_unnumbered_call(str(question), str(question), branch.name)
         with execution.journal.changing:
             return printable(scope.number_question(str(question), branch))
 

@@ -16,7 +16,7 @@ import functools
 import inspect
 import math
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
@@ -101,8 +101,9 @@ class Step:
         self._command: commands.Command | None = None
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
         op = self._operation()
-        if op.is_side and op.branch.label == UNNUMBERED and not (op.has_key or op.is_wait):
-            execution.labels_of_caller().check_unnumbered_call(op.name, (op.function, op.args, op.origin.state), op.branch.name)
+        if op.is_side and op.branch.label == UNNUMBERED and not (op.has_key or op.kind is Kind.SLEEP):
+            identity: Hashable = (op.previous, op.deadline) if op.kind is Kind.RECEIVE else (op.function, op.args, op.origin.state)
+            execution.labels_of_caller().check_unnumbered_call(op.name, identity, op.branch.name)
         self._state = scopes.Step(self._scope, op)
         self._feed(events.Reached())
 
