@@ -28,6 +28,7 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route
 
 from hawserdb import OwnershipLost
+from hawserdb.langgraph.server._admission import Admission
 from hawserdb.langgraph.server._saver import ServerSaver
 from hawserdb.langgraph.server._worker import Attempt
 
@@ -67,6 +68,18 @@ async def make(attempt, last_attempt, make=Attempt.make):
 
 
 Attempt.make = make
+
+
+async def append(admission, run, entry, append=Admission._append):
+    """Hold a checked request while the file that its metadata names exists."""
+    if name := run["metadata"].get("held_by"):
+        pathlib.Path(f"{name}.{os.getpid()}").touch()
+        while pathlib.Path(name).exists():
+            await asyncio.sleep(0.02)
+    await append(admission, run, entry)
+
+
+Admission._append = append
 
 
 def copy_thread(*args, copy=ServerSaver.copy_thread):

@@ -122,6 +122,21 @@ def test_a_repeated_approval_passes_one_breakpoint(server, sdk, thread, approval
     assert sdk.threads.get_state(thread)["next"] == ["send"]
 
 
+def test_an_overtaken_answer_for_a_checkpoint_does_not_pass_the_next_breakpoint(server, sdk, thread):
+    stops, hold = {"interrupt_before": ["sign", "send"]}, server.deployment.hold()
+    sdk.runs.wait(thread, "chat", input=say("hi"), **stops)
+    approval = {"command": {"resume": "yes"}, "checkpoint": sdk.threads.get_state(thread)["checkpoint"], **stops}
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        slow = pool.submit(sdk.runs.create, thread, "chat", metadata={"held_by": hold.text}, **approval)
+        try:
+            hold.await_workers()
+            sdk.runs.wait(thread, "chat", **approval)
+        finally:
+            hold.release()
+    assert isinstance(slow.exception(), ConflictError)
+    assert sdk.threads.get_state(thread)["next"] == ["send"]
+
+
 def test_an_answer_for_another_graph_is_refused(sdk, thread):
     sdk.runs.wait(thread, "approval", input=say("hi"))
     with pytest.raises(ConflictError):

@@ -100,6 +100,7 @@ class Admission:
                 self._allowed, also=await self._caller.authorize("threads.read", {"thread_id": self._thread_id})
             )
         await self._open_thread()
+        checkpoint = run["request"]["checkpoint"]
         answers = await self._bind_answers(run)
         run["position"] = await stream_position(self._records, self._thread_id)
         entry = {**pick(run, ("run_id", "position")), "answers": answers}
@@ -110,6 +111,7 @@ class Admission:
             attempt = self._thread["attempt"]
             await self._load()
             if self._thread["attempt"] != attempt and "resume" in run["request"]["command"]:
+                run["request"]["checkpoint"] = checkpoint  # the first binding has removed it
                 await self._bind_answers(run)  # another run may have answered the question
 
         try:
