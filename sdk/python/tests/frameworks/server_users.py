@@ -108,4 +108,8 @@ async def create_thread(request):
     return JSONResponse({"owner": thread["metadata"]["owner"], "warm": request.state.warm["found"]["keys"]})
 
 
-app = Starlette(routes=[Route("/new", create_thread)], lifespan=lifespan)
+async def link(request):
+    return JSONResponse(request.url_for("create_thread").path)
+
+
+app = Starlette(routes=[Route("/new", create_thread), Route("/link", link)], lifespan=lifespan)

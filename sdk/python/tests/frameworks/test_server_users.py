@@ -201,6 +201,21 @@ def test_a_general_handler_restricts_a_graph_only_by_a_decision_about_the_reques
     assert store.list_namespaces() == stored
 
 
+def test_a_filter_for_an_action_on_all_resources_does_not_lock_a_graph_out():
+    auth, store = Auth(), InMemoryStore()
+    auth.on(actions=["search", "delete"])(filters)
+    store.put(("notes",), "a", {})
+
+    async def search_and_delete():
+        view = UserStore(store, Caller(auth, authenticated_user("ada")))
+        found = await view.asearch(("notes",))
+        await view.adelete(("notes",), "a")
+        return found
+
+    assert [item.key for item in asyncio.run(search_and_delete())] == ["a"]
+    assert store.search(("notes",)) == []
+
+
 def test_no_response_has_the_state_of_an_unreadable_thread(server):
     ada, thread = client(server, "ada"), str(uuid.uuid4())
     ada.runs.wait(thread, "echo", input=say("the-secret"), if_not_exists="create")
@@ -223,3 +238,7 @@ def test_the_client_of_a_route_acts_as_the_user_and_that_of_the_lifespan_as_the_
     for name in ("ada", "bob"):
         assert server.http.get("/new", headers={"Authorization": name}).json() == {"owner": name, "warm": ["a"]}
     assert server.http.get("/new?as=service", headers={"Authorization": "ada"}).json()["owner"] == "service"
+
+
+def test_a_route_builds_a_link_to_another_route(server):
+    assert server.http.get("/link", headers={"Authorization": "ada"}).json() == "/new"

@@ -70,8 +70,9 @@ async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send:
     async def receive_again() -> Message:
         return unread.pop() if unread else await receive()
 
+    app = backend.project.app
     with acting_as(caller):
-        await backend.project.app({**scope, "user": caller.user}, receive_again, send)
+        await app({**scope, "user": caller.user, "router": app.router}, receive_again, send)  # url_for searches the router
 
 
 async def on_error(request: Request, error: Exception) -> Response:

@@ -114,7 +114,7 @@ class UserStore(BaseStore):
         """Return the namespace and the other fields as the handler has left them. Raise PermissionError for a denial."""
         auth, given = self._caller.auth, tuple(namespace)
         handler = auth and handler_of(auth, "store", action)
-        is_default = bool(auth and is_general(auth, handler))
+        is_default = bool(auth and is_general(auth, "store", action))
         value: Json = {**fields, "namespace": given, **({"metadata": {}} if is_default else {})}
         try:
             result = await self._caller.ask(f"store.{action}", value)

@@ -71,9 +71,10 @@ def handler_of(auth: Auth, resource: str, action: str) -> Any:
     return next((handlers[-1] for handlers in (*candidates, auth._global_handlers) if handlers), None)
 
 
-def is_general(auth: Auth, handler: object) -> bool:
-    """Report whether a handler is the function of a bare ``@auth.on``."""
-    return handler in auth._global_handlers
+def is_general(auth: Auth, resource: str, action: str) -> bool:
+    """Report whether the handler of an action names no resource, like ``@auth.on`` and ``@auth.on(actions=...)``."""
+    has_own = any(auth._handlers.get((resource, each)) for each in (action, "*"))
+    return not has_own and handler_of(auth, resource, action) is not None
 
 
 def has_handlers(auth: Auth) -> bool:
