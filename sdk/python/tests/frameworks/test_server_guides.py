@@ -8,6 +8,7 @@ from __future__ import annotations
 import pathlib
 import subprocess
 import sys
+import textwrap
 import uuid
 
 from langgraph.checkpoint.sqlite import SqliteSaver
@@ -15,6 +16,8 @@ from langgraph.graph import MessagesState, StateGraph
 from langgraph.types import interrupt
 from pages import blocks
 from server_processes import Deployment, say, texts, turns
+
+from hawserdb.langgraph import HawserStore
 
 EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "examples/langgraph_server"
 
@@ -68,3 +71,14 @@ def test_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
         assert sdk.threads.create(thread_id=thread, graph_id="approval")["status"] == "interrupted"
         assert [state["checkpoint"]["checkpoint_id"] for state in sdk.threads.get_history(thread)] == ids
         assert sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"] == "second?"
+
+
+def test_the_upgrade_copies_old_items_and_keeps_newer_ones(hawser, tmp_path):
+    [program] = [textwrap.dedent(block) for block in blocks("upgrade.md", "python") if "HawserStore" in block]
+    with Deployment(tmp_path, hawser) as deployment:
+        store = HawserStore(deployment.hawser)
+        for key in ("city", "name"):
+            store.put(("memories", "ada"), key, {"from": "0.4.0"})
+        store.put(("ada", "memories", "ada"), "city", {"from": "0.5.0"})
+        subprocess.run([sys.executable, "-c", program], env=deployment.env, check=True, timeout=120)
+        assert {item.key: item.value["from"] for item in store.search(("ada",))} == {"city": "0.5.0", "name": "0.4.0"}
