@@ -40,7 +40,7 @@ export function question(state: State): string | undefined {
 
 /**
  * Returns the number of model steps that earlier attempts have saved for the current request. `streamText` counts from
- * zero in each attempt, so write `stopWhen: isStepCount(limit - savedSteps(messages))` to keep the limit in a retry.
+ * zero in each attempt, so write `stopWhen: ({ steps }) => savedSteps(messages) + steps.length >= limit`.
  */
 export function savedSteps(messages: UIMessage[]): number {
   const last = messages.at(-1);

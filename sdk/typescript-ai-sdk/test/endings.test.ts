@@ -5,14 +5,15 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { after, describe, type TestContext, test } from "node:test";
-import { APICallError, convertToModelMessages, isStepCount, streamText, tool } from "ai";
+import { APICallError, convertToModelMessages, isStepCount, streamText, tool, type UIMessage } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { type EffectOptions, Hawser } from "hawserdb";
 import { startServer } from "hawserdb/testing";
 import { z } from "zod";
 import type { State } from "../src/format.js";
-import { HawserChats } from "../src/index.js";
+import { HawserChats, savedSteps } from "../src/index.js";
 import { eventually } from "./faults.js";
 import { finish, type ModelPart, type Prompt, streamOf, text } from "./model.js";
 import { approve, lines, load, type Page, waiting } from "./page.js";
@@ -36,7 +37,7 @@ class Application {
   pay: () => unknown = () => "paid";
   options: EffectOptions = {};
   /** Returns further arguments of `streamText`. */
-  settings: () => object = () => ({});
+  settings: (messages: UIMessage[]) => object = () => ({});
   note = "";
 
   /** Starts the worker, and returns the chat's page. */
@@ -56,7 +57,7 @@ class Application {
           stopWhen: isStepCount(5),
           tools: { refund },
           toolApproval: { refund: "user-approval" },
-          ...this.settings(),
+          ...this.settings(messages),
         });
       },
       { signal: stop.signal, ttl: 60_000, grace: 0, log: () => {} },
@@ -102,10 +103,10 @@ class Application {
   }
 
   /** Stores the chat as if workers had crashed in `attempts` attempts to answer its first message, after some steps. */
-  async crashed(attempts: number, steps = 0): Promise<void> {
+  async crashed(attempts: number, steps = 0, output: ModelPart[] = []): Promise<void> {
     const state: State = {
       messages: [{ id: "m", role: "user", parts: [{ type: "text", text: "one" }] }],
-      chunks: [{ type: "start", messageId: "m-answer" }, ...Array(steps).fill({ type: "start-step" })],
+      chunks: [{ type: "start", messageId: "m-answer" }, ...Array(steps).fill({ type: "start-step" }), ...output],
       open: { id: "request", attempts },
     };
     await this.agent.save(state, { wake: { queue: "chats", at: 0 } });
@@ -252,6 +253,23 @@ describe("a request ends", { concurrency: true }, () => {
     assert.deepEqual(counted, [5, 5]);
     await app.continues(page, "one", "Done");
   });
+
+  for (const [saved, calls] of [
+    [3, 2],
+    [7, 1], // as after a deploy that has lowered the limit
+  ] as const) {
+    test(`at the guide's limit of five steps, after ${saved} saved steps`, async (t) => {
+      const guide = readFileSync(new URL("../../../../docs/frameworks/ai-sdk.md", import.meta.url), "utf8");
+      const stopWhen = new Function("isStepCount", "savedSteps", "messages", `return ${guide.match(/stopWhen: (.*),/)?.[1]}`);
+      const app = new Application();
+      await app.crashed(1, saved, text("step"));
+      app.settings = (messages) => ({ stopWhen: stopWhen(isStepCount, savedSteps, messages) });
+      const call: ModelPart = { type: "tool-call", toolCallId: "call", toolName: "missing", input: "{}" };
+      app.responses.push(...Array(10).fill(() => [call, finish("tool-calls")].values()));
+      await (await app.start(t)).resumeStream();
+      assert.equal(app.calls.model, calls);
+    });
+  }
 
   for (const steps of [49, 50]) {
     test(`${steps < 50 ? "with an answer" : "with an error"} if its last attempt is refused after ${steps} steps`, async (t) => {

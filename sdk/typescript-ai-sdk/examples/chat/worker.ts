@@ -5,7 +5,7 @@
 
 import { createOpenAI } from "@ai-sdk/openai";
 import { HawserChats, savedSteps } from "@hawserdb/ai-sdk";
-import { convertToModelMessages, isStepCount, streamText, tool } from "ai";
+import { convertToModelMessages, streamText, tool } from "ai";
 import { z } from "zod";
 
 const services = process.env.SERVICES_URL;
@@ -24,7 +24,7 @@ await new HawserChats().serve(async ({ messages, abortSignal, once }) =>
     abortSignal,
     maxRetries: 0, // Hawser retries
     onError: () => {}, // Hawser logs
-    stopWhen: isStepCount(5 - savedSteps(messages)),
+    stopWhen: ({ steps }) => savedSteps(messages) + steps.length >= 5,
     toolApproval: { refund: "user-approval" },
     tools: {
       track: tool({ inputSchema: z.object({ order: z.number() }), execute: ({ order }) => `order ${order} has shipped` }),

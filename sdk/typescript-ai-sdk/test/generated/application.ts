@@ -3,7 +3,7 @@
 
 // The application that follows a plan. The plain AI SDK and the worker run the same code.
 
-import { APICallError, convertToModelMessages, isStepCount, streamText, type ToolSet, tool } from "ai";
+import { APICallError, convertToModelMessages, streamText, type ToolSet, tool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { NotDone } from "hawserdb";
 import { z } from "zod";
@@ -125,7 +125,7 @@ export async function respond(plan: ChatPlan, report: Report, context: ChatConte
     abortSignal: AbortSignal.any([abortSignal, timeout.signal]),
     maxRetries: 0,
     onError: () => {},
-    stopWhen: isStepCount(maxSteps - savedSteps(messages)),
+    stopWhen: ({ steps }) => savedSteps(messages) + steps.length >= maxSteps,
     tools,
     toolApproval: { pay: "user-approval" },
   });
