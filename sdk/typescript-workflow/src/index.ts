@@ -127,7 +127,6 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     if (typeof run !== "string") return keyIdOf(run.executionContext);
     const delivery = currentDelivery();
     if (delivery?.runId === run) return delivery.keyId;
-    if (!keys.currentId) return undefined;
     try {
       return keyIdOf((await runs.get(run, { resolveData: "none" })).executionContext);
     } catch (error) {

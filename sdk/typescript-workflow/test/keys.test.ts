@@ -60,6 +60,8 @@ test("a run keeps its key through a rotation, and a plain run stays plain", asyn
   });
   const keyless = worldOf("rotation");
   await assert.rejects(async () => keyless.getEncryptionKeyForRun?.(await keyless.runs.get("old")), { status: 503 });
+  await assert.rejects(keyOf(keyless, "old"), { status: 503 }); // without an error, it would write plain values to the run's streams
+  assert.deepEqual([await keyOf(keyless, "plain"), await keyOf(keyless, "not created")], [undefined, undefined]);
 });
 
 test("a server without a run's secret leaves the run waiting, until the secret is in its file", async (t) => {
