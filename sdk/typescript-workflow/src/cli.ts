@@ -7,6 +7,7 @@
 import { parseArgs } from "node:util";
 import { Hawser } from "hawserdb";
 import { type DeploymentInfo, Deployments } from "./deployments.js";
+import { defaultDeployment } from "./metadata.js";
 
 const usage = `Usage:
   hawser-workflow deployments [--json]       list the deployments with their unfinished runs and servers
@@ -57,8 +58,9 @@ async function main(): Promise<number> {
     return 0;
   }
   const found = all.find(({ deployment }) => deployment === values.drained);
-  if (!found)
-    console.error(`hawser-workflow: warning: ${values.drained} is unknown under ${prefix}; check the name and the prefix`);
+  // The default deployment is listed only while it has unfinished runs or servers.
+  const isKnown = found || (values.drained === defaultDeployment && (await deployments.isPrefixUsed()));
+  if (!isKnown) throw new Error(`the deployment ${values.drained} is unknown under ${prefix}; check the name and the prefix`);
   const count = found?.unfinished_runs ?? 0;
   console.log(`${values.drained} has ${count} unfinished ${count === 1 ? "run" : "runs"}`);
   return count > 0 ? 1 : 0;

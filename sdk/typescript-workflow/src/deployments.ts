@@ -85,6 +85,12 @@ export class Deployments {
     await this.#hawser.lock(name, hold, { ttl, signal });
   }
 
+  /** Reports whether the prefix has any agent. */
+  async isPrefixUsed(): Promise<boolean> {
+    for await (const _ of this.#hawser.agents({ prefix: this.#prefix, limit: 1 })) return true;
+    return false;
+  }
+
   /** Returns all deployments that have started, or have runs or servers. It reads the names of all runs. */
   async list(): Promise<DeploymentInfo[]> {
     const latest = await this.latest();

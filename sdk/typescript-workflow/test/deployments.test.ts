@@ -122,6 +122,14 @@ test("the command counts the unfinished runs and the servers of each deployment"
   assert.deepEqual([await drained("v1"), await drained("v2"), await drained("")], [1, 0, 2]);
 });
 
+test("a mistyped name or prefix does not count as drained", async (t) => {
+  await serve(t, "typo", async () => {}, { deployment: "3f2a9c1" });
+  const drained = (prefix: string, id: string) => command(prefix, "deployments", "--drained", id);
+  assert.equal((await drained("typo", "3f2a9c1e")).code, 2);
+  assert.equal((await drained("other", "hawser")).code, 2);
+  assert.deepEqual(await drained("typo", "hawser"), { code: 0, stdout: "hawser has 0 unfinished runs\n", stderr: "" });
+});
+
 test("the end of a run deletes its timers, and a message of an ended run is dropped", async (t) => {
   const handled: string[] = [];
   const world = worldOf("timers", { deployment: "v1" });
