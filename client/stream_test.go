@@ -70,9 +70,10 @@ func TestClose_EndsStreams(t *testing.T) {
 	listening.Wait()
 }
 
-// Claim: a program that follows more than a thousand agents can still save.
+// Claim: a program that follows more than a thousand agents can still save. The test is not
+// parallel, because its streams can starve the leases of other tests on a busy machine.
 func TestSave_BesideManyStreams(t *testing.T) {
-	t.Parallel()
+	testutil.Medium(t)
 	c := hawsertest.Start(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var listening, open sync.WaitGroup
