@@ -34,7 +34,7 @@ def work(framework: str, environment: dict[str, str], run: str) -> None:
     importlib.import_module(framework).research.run(run, ttl=0.5)
 
 
-@pytest.mark.parametrize("kills", [1, 200])
+@pytest.mark.parametrize("kills", [1, pytest.param(200, marks=pytest.mark.full)])
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 def test_repeats_nothing_that_was_recorded(
     hawser: testing.Server, outside: Outside, monkeypatch: pytest.MonkeyPatch, framework: str, kills: int
