@@ -12,6 +12,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { startServer } from "../src/testing.js";
 
 const period = 5000; // ms between a node's restart and the next kill
+// A new leader gives every lease its whole TTL again. Without a longer pause, the lease of a killed worker would never end.
+const longPeriod = 20_000;
 
 const cluster = await startServer({ nodes: 3 });
 const [urls, pids] = [cluster.url.split(","), [...cluster.pids]];
@@ -30,7 +32,7 @@ async function leader(): Promise<number> {
 }
 
 let kills = 0;
-for (await sleep(period); isRunning(); await sleep(period)) {
+for (await sleep(period); isRunning(); await sleep(kills > 0 && kills % 3 === 0 ? longPeriod : period)) {
   const node = await leader().catch(() => -1);
   if (node < 0 || !isRunning()) continue;
   const [hawser, ...flags] = readFileSync(`/proc/${pids[node]}/cmdline`, "utf8").split("\0").slice(0, -1);
