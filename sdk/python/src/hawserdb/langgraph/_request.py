@@ -25,6 +25,7 @@ from .record import Record, Value
 from .values import dump, load
 
 RESUMED_ID = "__hawser_request"  # in the config of a resumed run: the id of its request
+UNSTORED = "__hawser_unstored"  # in ``configurable``: the keys that checkpoints must not contain, not even by name
 SECTIONS = ("configurable", "metadata")
 THREAD_ID = ("configurable", "thread_id")
 OPTIONS = ("recursion_limit", "max_concurrency", "run_name")
@@ -64,7 +65,7 @@ class Request:
     @classmethod
     def of(cls, loop: Loop, serde: SerializerProtocol, *, store_context: bool) -> Request:
         """Return the request of a starting run."""
-        given, context = loop.config, loop.context
+        given, context = without_unstored(loop.config), loop.context
         # LangGraph marks its default recursion limit with a subclass of int.
         config: dict[str, Any] = {key: given[key] for key in OPTIONS if type(given.get(key)) in (int, str)}
         omitted: dict[str, list[str]] = {}
@@ -163,6 +164,13 @@ class Request:
         if f"{section}.{key}" in self.replaced and loop.uses_default(section, key):
             return False
         return key in map(str, loop.config.get(section, {}))
+
+
+def without_unstored(config: Any) -> Any:
+    """Return a config without the entries of ``configurable`` that ``UNSTORED`` lists."""
+    if not (keys := config["configurable"].get(UNSTORED)):
+        return config
+    return {**config, "configurable": {key: value for key, value in config["configurable"].items() if key not in keys}}
 
 
 def is_by_id(answer: object) -> bool:
