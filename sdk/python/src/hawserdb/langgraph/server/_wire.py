@@ -38,6 +38,7 @@ OPTIONS = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASS
 IF_EXISTS = {"raise", "do_nothing"}
 MESSAGES = {AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage}  # these classes have no custom serializers
 LONG_NUMBER = re.compile(rb"\d{19}")
+VALUES = "values."  # the prefix that selects one key of a state
 MAX_TYPES = 1000  # classes whose JSON form is cached
 TYPES = {str: "a string", dict: "an object", list: "a list", bool: "true or false", int: "an integer", float: "a number"}
 
@@ -140,6 +141,17 @@ def selection(options: Json, names: Sequence[str]) -> Sequence[str]:
         if name not in names:
             raise unsupported(f"select {name!r}")
     return options.get("select") or names
+
+
+def selected(state: Json, options: Json) -> Json:
+    """Return the fields of a state that the option ``select`` names. "values.KEY" selects one key of the values."""
+    names = options.get("select", ())
+    keys = [name.removeprefix(VALUES) for name in names if name.startswith(VALUES)]
+    whole = [name for name in names if not name.startswith(VALUES)]
+    found = pick(state, selection({"select": whole}, list(state))) if whole or not keys else {}
+    if keys and "values" not in found:
+        found["values"] = pick(state["values"], keys) if isinstance(state["values"], dict) else state["values"]
+    return found
 
 
 def pick(record: Mapping[str, Any], names: Collection[str]) -> Json:
