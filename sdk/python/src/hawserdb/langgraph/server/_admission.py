@@ -11,7 +11,7 @@ from starlette.exceptions import HTTPException
 
 from ...aio import AsyncAgent
 from . import _assistants, _threads
-from ._answers import bind, open_questions, used_questions
+from ._answers import bind, drop_repeated_input, open_questions, used_questions
 from ._assistants import CONFIG
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend
@@ -43,6 +43,7 @@ CREATE: Fields = {
     "after_seconds": (int, float),
 }
 COMMAND: Fields = {"resume": object, "update": (dict, list), "goto": (str, dict, [(str, dict)])}
+IGNORED: Fields = {"interruptEvent": object}  # CopilotKit repeats the question in its command
 MAX_OPEN = 100  # unfinished runs of a thread
 MAX_DELAY = 365 * 86400  # seconds
 STATELESS_TTL = {"ttl": 10, "strategy": "delete"}  # minutes in which a client can still fetch the result
@@ -51,12 +52,12 @@ STATELESS_TTL = {"ttl": 10, "strategy": "delete"}  # minutes in which a client c
 def _checked_request(options: Json, assistant: Json) -> Json:
     """Return the options of a run, merged with those of its assistant."""
     own, base = checked(options.get("config", {}), CONFIG, within="config"), assistant["config"]
-    command = checked(options.get("command", {}), COMMAND, within="command")
+    command = pick(checked(options.get("command", {}), {**COMMAND, **IGNORED}, within="command"), COMMAND)
     for target in listed(command.get("goto", [])):
         if isinstance(target, dict):
             checked(target, {"node": str, "input": object}, required=["node"], within="command.goto")
-    if command and options.get("input"):
-        raise HTTPException(422, "input and command exclude each other; put the values into command.update")
+    if command and "resume" not in command and options.get("input"):
+        raise HTTPException(422, "input and a command without resume exclude each other; put the values into command.update")
     if not 0 <= options.get("after_seconds", 0) <= MAX_DELAY:
         raise HTTPException(422, f"after_seconds must be from 0 to {MAX_DELAY}")
     merged = {name: {**base.get(name, {}), **own.get(name, {})} for name in ("configurable", "metadata")}
@@ -172,6 +173,7 @@ class Admission:
             if used_questions(thread, state).issuperset(ids):
                 return []
             command["resume"] = request.pop("input")
+        drop_repeated_input(request, state)
         return bind(request, thread, state, ids)
 
     async def _append(self, run: Json, entry: Json) -> None:

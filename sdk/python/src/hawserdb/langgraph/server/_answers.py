@@ -9,13 +9,14 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
+from langchain_core.messages import BaseMessage, convert_to_messages
 from langgraph.types import PregelTask, StateSnapshot
 from starlette.exceptions import HTTPException
 
 from ._delivery import Delivery, Offer
 from ._saver import SavedAnswers, ServerSaver, is_by_id
 from ._state import BREAKPOINT, Reader, checkpoint_id_of, questions
-from ._wire import Json
+from ._wire import Json, listed
 from .compat import subgraph_of
 
 MAX_EDITS = 100  # consecutive edits of a subgraph's state through which an answer still arrives
@@ -97,6 +98,25 @@ async def open_questions(reader: Reader, state: StateSnapshot) -> dict[str, list
         elif not inner.next:  # the node has asked after its subgraph had ended
             found[question] = None
     return found
+
+
+def drop_repeated_input(request: Json, state: StateSnapshot) -> None:
+    """Remove the input beside an answer, in which CopilotKit repeats the state. Raise 422 if it ends with a new user message."""
+    given = request.pop("input", None)
+    if not isinstance(given, dict) or not isinstance(state.values, dict) or "messages" not in state.values:
+        return
+    known = _messages(state.values["messages"])
+    for last in _messages(listed(given.get("messages"))[-1:]):
+        if last.type == "human" and not any(last.text == each.text or (last.id and last.id == each.id) for each in known):
+            raise HTTPException(422, "an answer ignores input, which has a new message; put that message into command.update")
+
+
+def _messages(value: object) -> list[BaseMessage]:
+    """Return the messages in a value of a state, or an empty list if the value has another form."""
+    try:
+        return convert_to_messages(listed(value))
+    except (ValueError, TypeError, KeyError, NotImplementedError):
+        return []
 
 
 def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> list[str]:
