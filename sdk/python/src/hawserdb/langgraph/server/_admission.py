@@ -16,11 +16,14 @@ from ._assistants import CONFIG
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend
 from ._feed import stream_position
+from ._headers import merge_headers, split_headers
+from ._lifecycle import LIFECYCLE, check_lifecycle
 from ._records import retried
 from ._state import BREAKPOINT, checkpoint_in, reading
 from ._wire import Fields, Json, checked, exact, listed, new_id, pick
 
 MODES = {"values", "updates", "messages", "messages-tuple", "custom", "tools", "tasks", "checkpoints", "debug", "events"}
+MODES |= {LIFECYCLE}
 REPEATABLE: Fields = {  # the options that a cron also has
     "assistant_id": str,
     "input": object,
@@ -51,6 +54,7 @@ STATELESS_TTL = {"ttl": 10, "strategy": "delete"}  # minutes in which a client c
 
 def _checked_request(options: Json, assistant: Json) -> Json:
     """Return the options of a run, merged with those of its assistant."""
+    check_lifecycle(options)
     own, base = checked(options.get("config", {}), CONFIG, within="config"), assistant["config"]
     command = pick(checked(options.get("command", {}), {**COMMAND, **IGNORED}, within="command"), COMMAND)
     for target in listed(command.get("goto", [])):
@@ -130,8 +134,10 @@ class Admission:
         run |= {"status": "pending", "multitask_strategy": self._strategy, "metadata": options.get("metadata", {})}
         value = {**run, "kwargs": _checked_request(options, assistant), "prevent_insert_if_inflight": self._strategy == "reject"}
         value |= {"if_not_exists": options.get("if_not_exists", "reject"), "after_seconds": options.get("after_seconds", 0)}
+        headers = merge_headers(value["kwargs"], self._caller.headers)
         self._allowed = await self._caller.authorize("threads.create_run", value)
-        run |= {"metadata": value["metadata"], "request": exact(value["kwargs"], "the run"), **self._caller.stored()}
+        request = split_headers(exact(value["kwargs"], "the run"), headers)
+        run |= {"metadata": value["metadata"], "request": request, **self._caller.stored()}
         return {
             **run,
             "graph_id": assistant["graph_id"],

@@ -10,7 +10,7 @@ import functools
 import inspect
 import uuid
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from langgraph_sdk import Auth
@@ -81,13 +81,16 @@ class Caller:
     """Whether the caller is the project's own code in its lifespan."""
     record: Json | None = field(default=None, repr=False)
     """The stored copy from which ``user`` was restored."""
+    headers: Json = field(default_factory=dict, repr=False)
+    """The headers that graphs receive in ``configurable``."""
 
     @classmethod
     def of(cls, auth: Auth | None, record: Json) -> Caller:
         """Return the caller that has created a run, or has last changed a cron."""
+        headers = record.get("request", {}).get("headers", {})
         if copy := record["user"]:
-            return cls(auth, user_for_handlers(copy), record=copy)
-        return SERVER if record.get("is_by_server") else cls(auth, None)
+            return cls(auth, user_for_handlers(copy), record=copy, headers=headers)
+        return replace(SERVER if record.get("is_by_server") else cls(auth, None), headers=headers)
 
     @functools.cached_property
     def stored_user(self) -> Json | None:

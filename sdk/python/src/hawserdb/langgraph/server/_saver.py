@@ -18,7 +18,7 @@ from langgraph.checkpoint.serde.types import RESUME
 
 from ...agent import Owned
 from .._interrupts import ASKS, SERVED
-from .._request import RESUMED_ID, Request, is_storable
+from .._request import RESUMED_ID, Request, is_storable, without_unstored
 from .._request import is_by_id as is_by_id
 from .._scope import scope_of
 from ..compat import NULL_TASK, starting_run
@@ -74,6 +74,9 @@ class ServerSaver(HawserSaver):
         if not saved or (scope and scope.run.has_new_answer):  # the console has answered before the thread was adopted
             return saved
         return saved._replace(pending_writes=run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ()))
+
+    def _put(self, config: RunnableConfig, *args: Any, **options: Any) -> Any:
+        return super()._put(without_unstored(config), *args, **options)
 
     def _enqueue_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str) -> Any:
         if (run := _served(config)) and (scope := scope_of(config)):

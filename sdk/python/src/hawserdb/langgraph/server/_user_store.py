@@ -70,7 +70,7 @@ class UserStore(BaseStore):
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """Authorize and execute operations."""
         given = list(ops)
-        scoped = _run_async(self._loop, lambda: self._authorize_all(given))
+        scoped = run_async(self._loop, lambda: self._authorize_all(given))
         return [each.as_given(result) for each, result in zip(scoped, self._store.batch(each.op for each in scoped), strict=True)]
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
@@ -158,7 +158,7 @@ async def _denies_everything(handler: Any) -> bool:
         return False
 
 
-def _run_async(loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def run_async(loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a coroutine function for sync code, if possible on ``loop``, because a handler's connections belong to that loop.
 
     An async node that calls sync code blocks the loop. The function then runs on a new loop.
