@@ -15,7 +15,7 @@ from test_private_names import CLEAR_ERROR, error_of_import, remove
 
 from hawserdb import Invalid
 from hawserdb.langgraph.server._project import Project
-from hawserdb.langgraph.server._startup import check_environment, log_notes
+from hawserdb.langgraph.server._startup import log_notes
 
 GRAPH = "def graph(): return __name__"
 
@@ -43,7 +43,7 @@ def load(tmp_path, monkeypatch):
 def test_a_package_has_its_ordinary_name(load, folder, dependency, module):
     path, text = f"{folder}/{module}.py", f"from . import tools\nimport my_app.tools\n{GRAPH}"
     project = load({f"{folder}/__init__.py": "", f"{folder}/tools.py": "", path: text}, [path], dependencies=[dependency, "httpx"])
-    assert project.graphs[path]() == f"my_app.{module}"
+    assert project.graphs[path].function() == f"my_app.{module}"
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_a_package_has_its_ordinary_name(load, folder, dependency, module):
 )
 def test_files_outside_of_packages(load, paths, dependencies):
     project = load({path: f"def graph(): return {path!r}" for path in paths}, paths, dependencies=dependencies)
-    assert [graph() for graph in project.graphs.values()] == paths
+    assert [graph.function() for graph in project.graphs.values()] == paths
 
 
 def test_the_environment_file_of_a_windows_editor(load):
@@ -78,7 +78,7 @@ def test_an_untested_minor_release_of_langgraph_is_refused(monkeypatch):
     version = importlib.metadata.version
     monkeypatch.setattr(importlib.metadata, "version", lambda name: "1.4.0" if name == "langgraph" else version(name))
     assert CLEAR_ERROR.fullmatch(error := error_of_import(monkeypatch, "langgraph.server"))
-    assert "langgraph>=1.3.5,<1.4" in error
+    assert "langgraph>=1.2.25,<1.4" in error
 
 
 @pytest.mark.parametrize("name", ["langgraph.stream", "langgraph.runtime.RunControl"])
@@ -88,9 +88,8 @@ def test_a_missing_part_of_langgraph_gives_one_clear_error(monkeypatch, name):
 
 
 def test_an_encryption_key_is_refused(load):
-    load({".env": "LANGGRAPH_AES_KEY=the-secret"}, env=".env")
     with pytest.raises(Invalid, match="LANGGRAPH_AES_KEY") as raised:
-        check_environment()
+        load({".env": "LANGGRAPH_AES_KEY=the-secret"}, env=".env")
     assert "the-secret" not in str(raised.value)
 
 

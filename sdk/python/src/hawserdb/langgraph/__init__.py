@@ -3,19 +3,29 @@
 
 """A checkpointer and a store for LangGraph. Install them with ``hawserdb[langgraph]``."""
 
+import sys
+
 from .._base.extra import extra
 
-with extra("langgraph"):
-    import langgraph as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
+# Python imports this package before it runs the command, whose name is "-m" until then.
+_is_serve_command = sys.argv[:2] == ["-m", "serve"] and __name__ in sys.orig_argv
 
-    from . import compat
+try:
+    with extra("langgraph-server" if _is_serve_command else "langgraph"):
+        import langgraph as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
 
-    with compat.RELEASE.checked({}):
-        from ._migrate import copy_threads, verify_threads
-        from .errors import CannotResume, CheckpointGone, ConcurrentRun
-        from .resumer import Resumer
-        from .saver import HawserSaver
-        from .store import HawserStore
+        from . import compat
+
+        with compat.RELEASE.checked({}):
+            from ._migrate import copy_threads, verify_threads
+            from .errors import CannotResume, CheckpointGone, ConcurrentRun
+            from .resumer import Resumer
+            from .saver import HawserSaver
+            from .store import HawserStore
+except ImportError as _error:
+    if _is_serve_command:
+        sys.exit(_error.msg)
+    raise
 
 __all__ = [
     "CannotResume",

@@ -59,12 +59,14 @@ def main() -> None:
 def add_server_flags(command: argparse.ArgumentParser) -> None:
     """Define the flags of ``serve``. ``create_app`` has the defaults of its own parameters."""
     add = command.add_argument
-    add("--config", metavar="FILE", help="the project's file (default: langgraph.json)")
+    add("--config", metavar="FILE", help="the project's file (default: langgraph.json, or else aegra.json)")
     add("--host", default="127.0.0.1", help="the address to listen on (default: %(default)s)")
     add("--port", type=int, default=2024, help="the port to listen on; 0 selects a free port (default: %(default)s)")
     add("--no-worker", dest="worker", action="store_false", help="only serve HTTP; other processes execute the runs")
     add("--allow-unauthenticated", action="store_true", help="serve other machines although the project has no auth")
     add("--allow-origin", dest="allow_origins", action="append", metavar="URL", help="accept this site's pages; may be repeated")
+    add("--replace-storage", action="store_true", default=None, help="start although the project has its own checkpointer or store")
+    add("--reload", action="store_true", help="restart when a Python file, the project's file or its env file changes")
     add("--ttl", type=float, metavar="SECONDS", help="the time after which a dead process loses its runs (default: 3)")
     add("--grace", type=float, metavar="SECONDS", help="the time that running steps get after SIGTERM (default: 25)")
     add("--run-timeout", type=float, metavar="SECONDS", help="the max duration of one attempt of a run (default: 86400)")

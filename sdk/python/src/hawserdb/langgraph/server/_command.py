@@ -6,10 +6,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import gc
 import logging
 import os
+import pathlib
+import re
+import shlex
 import signal
 import socket
 import sys
@@ -18,13 +22,18 @@ from types import FrameType
 from typing import Any
 
 import uvicorn
+from starlette.applications import Starlette
 
-from ...errors import Invalid
-from ._app import create_app
+from ..._base.program import find_program
+from ...errors import HawserError
+from ._app import FOLDER, create_app
 from ._backend import GRACE, Backend
+from ._config import LANGGRAPH_FILE, CannotStart, Findings, read_config
 from ._crashes import save_excuse
 from ._guard import is_loopback
+from ._project import Project
 from ._records import log, retried
+from ._reload import Reloader
 
 MAX_GRACE = 86400  # seconds
 EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting process are no crashes
@@ -36,8 +45,18 @@ class _Server(uvicorn.Server):
     def __init__(self, config: uvicorn.Config, backend: Backend, grace: float) -> None:
         super().__init__(config)
         self._backend, self._grace = backend, grace
+        self.reloader: Reloader | None = None
+        """Set if a changed file has caused the shutdown."""
+        self.has_signal = False
         self._is_forced = threading.Event()
         self._deadline = threading.Thread(target=self._exit_after_grace, name="hawserdb grace", daemon=True)
+
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        """Also print the summary."""
+        await super().startup(sockets)
+        if self.started:
+            port = self.servers[0].sockets[0].getsockname()[1]
+            sys.stderr.write(_summary(self._backend.project, self.config.host, port))
 
     async def on_tick(self, counter: int) -> bool:
         """Also exit if the worker has failed."""
@@ -46,6 +65,7 @@ class _Server(uvicorn.Server):
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
         """Start the grace period on a thread, because a node can block the event loop. A second Ctrl-C ends the period."""
         is_first = not self.should_exit
+        self.reloader, self.has_signal = None, True
         super().handle_exit(sig, frame)
         if is_first:
             self._deadline.start()
@@ -56,6 +76,12 @@ class _Server(uvicorn.Server):
         """Handle a signal while uvicorn's own handlers are not installed."""
         if not self.should_exit:
             self.handle_exit(sig, frame)
+
+    def reload(self, reloader: Reloader) -> None:
+        """Shut down as after a signal, and then restart the process."""
+        if not self.should_exit:
+            self.should_exit, self.reloader = True, reloader
+            self._deadline.start()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Drain before the port closes, because a node may call the server."""
@@ -76,6 +102,8 @@ class _Server(uvicorn.Server):
                 excusing.start()
                 excusing.join(EXCUSE_TIMEOUT)
             sys.stdout.flush()
+            if self.reloader:
+                self.reloader.restart()
         finally:
             os._exit(0)
 
@@ -84,24 +112,93 @@ class _Server(uvicorn.Server):
         await asyncio.gather(*saves, return_exceptions=True)
 
 
-def listen(host: str, port: int, grace: float = GRACE, **options: Any) -> int:
-    """Serve until SIGTERM or SIGINT, and return the exit code. ``options`` are those of ``create_app``."""
+def _location(project: Project) -> tuple[str, dict[str, str]]:
+    """Return a description of the place of the data, and the variables that select this place for the command line."""
+    url, context, namespace = (os.environ.get(f"HAWSER_{name}", "") for name in ("URL", "CONTEXT", "NAMESPACE"))
+    if context and not url:
+        place, variables = f"the context {context}", {"HAWSER_CONTEXT": context}
+    elif url and not url.startswith("file:"):
+        place = re.sub(r"(?<=//)[^/,]*@", "", url)
+        variables = {"HAWSER_URL": place}
+    else:
+        place = str(pathlib.Path(url.removeprefix("file:")).resolve() if url else project.folder / FOLDER)
+        variables = {"HAWSER_URL": f"file:{place}"}
+    return (f"{place}, namespace {namespace}", {**variables, "HAWSER_NAMESPACE": namespace}) if namespace else (place, variables)
+
+
+def _summary(project: Project, host: str, port: int) -> str:
+    place, variables = _location(project)
+    address = {"0.0.0.0": "localhost", "::": "localhost"}.get(host, f"[{host}]" if ":" in host else host)  # noqa: S104
+    return (
+        f"Graphs:   {', '.join(project.graphs)}\n"
+        f"URL:      http://{address}:{port}{project.http.mount_prefix}\n"
+        f"Data:     {place}\n"
+        f"Console:  {' '.join(f'{name}={shlex.quote(value)}' for name, value in variables.items())} hawser console\n"
+    )
+
+
+def _obstacles_of_command(host: str, port: int, grace: float, options: dict[str, Any]) -> list[str]:
+    """Return the obstacles that concern the flags and the machine. Call this function after the env file is loaded."""
+    obstacles = []
     if not 0 <= port < 1 << 16:
-        raise Invalid(f"--port must be from 0 to 65535, not {port}")
+        obstacles.append(f"--port must be from 0 to 65535, not {port}")
     if not 0 <= grace <= MAX_GRACE:
-        raise Invalid(f"--grace must be from 0 to {MAX_GRACE} seconds, not {grace:g}")
-    app = create_app(**options)
+        obstacles.append(f"--grace must be from 0 to {MAX_GRACE} seconds, not {grace:g}")
+    if not (options.get("allow_unauthenticated") or is_loopback(host)):
+        with contextlib.suppress(CannotStart):
+            config = read_config(pathlib.Path(options.get("config", LANGGRAPH_FILE)), Findings())
+            if not config.auth:
+                remedy = f"add auth to {config.file.name}, or pass --allow-unauthenticated"
+                obstacles.append(f"--host {host} would let other machines read every thread; {remedy}")
+    url = os.environ.get("HAWSER_URL", "")
+    if url.startswith("file:") or not (url or os.environ.get("HAWSER_CONTEXT")):
+        try:
+            find_program()
+        except HawserError as error:
+            obstacles.append(str(error))
+    return obstacles
+
+
+def _checked_app(host: str, port: int, grace: float, options: dict[str, Any]) -> Starlette:
+    """Return the application, or raise CannotStart with the obstacles of the project and of the command."""
+    try:
+        app = create_app(**options)
+    except CannotStart as error:
+        raise CannotStart.of([*error.obstacles, *_obstacles_of_command(host, port, grace, options)]) from None
+    if obstacles := _obstacles_of_command(host, port, grace, options):
+        raise CannotStart.of(obstacles)
+    return app
+
+
+def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **options: Any) -> int:
+    """Serve until SIGTERM or SIGINT, and return the exit code. ``options`` are those of ``create_app``."""
+    reloader = Reloader(pathlib.Path(options.get("config", LANGGRAPH_FILE))) if reload else None
+    try:
+        app = _checked_app(host, port, grace, options)
+    except CannotStart as error:
+        if not reloader:
+            raise
+        sys.stderr.write(f"{error}\n")
+        reloader.restart_after_change()
     backend: Backend = app.state.backend
-    if not (backend.project.auth or options.get("allow_unauthenticated") or is_loopback(host)):
-        raise Invalid(
-            f"--host {host} would let other machines read every thread; add auth to langgraph.json, or pass --allow-unauthenticated"
-        )
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     backend.grace = grace + MARGIN
-    config = uvicorn.Config(app, host, port, ws="none", lifespan="on", timeout_graceful_shutdown=int(grace) + 2)
+    config = uvicorn.Config(
+        app, host, port, ws="auto" if backend.project.app else "none", lifespan="on", timeout_graceful_shutdown=int(grace) + 2
+    )
     server = _Server(config, backend, grace)
     for number in (signal.SIGTERM, signal.SIGINT):  # uvicorn raises the signal again after its shutdown
         signal.signal(number, server.handle_first_signal)
     gc.freeze()  # otherwise each full collection scans all imported modules, and stalls every stream
-    server.run()
+    if reloader:
+        reloader.on_change(functools.partial(server.reload, reloader))
+    try:
+        server.run()
+    except SystemExit:  # uvicorn has logged why it cannot start
+        if not reloader:
+            raise
+    if server.reloader:
+        server.reloader.restart()
+    if reloader and not server.started and not server.has_signal:
+        reloader.restart_after_change()
     return 0 if server.started and server.should_exit else 1

@@ -6,17 +6,15 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import uuid
 from collections.abc import AsyncGenerator
 from typing import Any
 
 from langgraph.channels import UntrackedValue
 from langgraph.types import Command, Send
-from pydantic import BaseModel
 
 from ._auth import Caller
-from ._backend import Backend, config_for
+from ._backend import IDS, Backend, RunContext, config_for
 from ._events import UNTRACKED, Part
 from ._run_parts import PAUSED, run_parts
 from ._saver import CONTINUE
@@ -27,22 +25,32 @@ from ._wire import Json, listed, pick
 async def invoke(backend: Backend, run: Json, caller: Caller, *, continues: bool) -> AsyncGenerator[Part]:
     """Run the graph, and yield its events and ``PAUSED``. ``continues`` means that the thread has stored the run's input."""
     request = run["request"]
-    ids = pick(run, ("thread_id", "run_id", "assistant_id", "graph_id"))
+    ids = pick(run, IDS)
     checkpoint = {} if "resume" in request["command"] else request["checkpoint"]  # release 0.4.0 has admitted both
     config = config_for(request["config"], caller, {**ids, **(CONTINUE if continues else checkpoint)})
     config["metadata"] = {**config.get("metadata", {}), **run["metadata"], **ids}
     if not continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
     arguments = {"input": None if continues else _input(request), "config": config}
-    arguments["durability"] = "sync" if request.get("checkpoint_during", True) else "exit"
+    arguments["durability"] = backend.project.config.durability if request.get("checkpoint_during", True) else "exit"
     arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
     if arguments["input"] is None or request["command"]:
         yield PAUSED
-    async with backend.graph(config, caller, "threads.create_run", request["context"] or None) as graph:
-        arguments["context"] = request["context"] or _default_context(graph.context_schema, request["config"])
+    context = RunContext.of(request, await _assistant_defaults(backend, run))
+    async with backend.graph(config, caller, "threads.create_run", context) as graph:
+        arguments["context"] = context.typed(graph.context_schema)
         async with contextlib.aclosing(_parts(graph, arguments, run)) as parts:
             async for part in parts:
                 yield part
+
+
+async def _assistant_defaults(backend: Backend, run: Json) -> Json:
+    """Return the ``configurable`` of a run's assistant, if the run's context could replace one of its values."""
+    request = run["request"]
+    if request["context"].keys().isdisjoint(request["config"].get("configurable", {})):
+        return {}
+    _, assistant = await backend.records.find("assistants", run["assistant_id"])
+    return dict(assistant["config"].get("configurable", {})) if assistant else {}
 
 
 async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]:
@@ -72,15 +80,3 @@ def _input(request: Json) -> object:
     if isinstance(update, list) and all(isinstance(pair, list) and len(pair) == 2 for pair in update):
         update = [tuple(pair) for pair in update]
     return Command(resume=command.get("resume"), update=update, goto=goto)
-
-
-def _default_context(schema: Any, config: Json) -> object:
-    """Return ``configurable`` as the context of a run that has none, or None if it does not fit the graph's schema."""
-    given = config_for(config, None, {})["configurable"]
-    if not isinstance(schema, type) or not (issubclass(schema, BaseModel) or dataclasses.is_dataclass(schema)):
-        return given if schema or given else None
-    names = list(schema.model_fields) if issubclass(schema, BaseModel) else [field.name for field in dataclasses.fields(schema)]
-    try:
-        return schema(**pick(given, names))
-    except (TypeError, ValueError):
-        return None

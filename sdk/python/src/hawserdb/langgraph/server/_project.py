@@ -1,201 +1,161 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads ``langgraph.json``, and imports the objects that it names."""
+"""Loads a project, or lists all obstacles to its start."""
 
 from __future__ import annotations
 
-import importlib
-import importlib.util
-import json
+import contextlib
 import os
 import pathlib
-import sys
 import uuid
+from collections.abc import Iterator
 from typing import Any
 
-import dotenv
+from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import StateGraph
 from langgraph.pregel import Pregel
+from langgraph.store.base.embed import ensure_embeddings
+from langgraph.store.memory import InMemoryStore
+from langgraph_sdk import Auth
 from starlette.applications import Starlette
-from starlette.exceptions import HTTPException
 
-from ..._base.signatures import signature_of
 from ...errors import Invalid
+from ..saver import HawserSaver
+from ..store import HawserStore
 from ._auth import check_auth
-from ._wire import Fields, Json, checked
+from ._config import STRATEGIES as STRATEGIES
+from ._config import CannotStart, Findings, GraphEntry, read_config
+from ._config import checked_ttl as checked_ttl
+from ._embedder import AsyncEmbedder, is_async
+from ._factory import Factory
+from ._imports import Importer, extend_path, load_environment
+from ._wire import Json
 
-# These keys describe how to build an image, so they do not concern a running server.
-BUILD = ("$schema", "python_version", "node_version", "api_version", "base_image", "image_distro", "dockerfile_lines", "source")
-INSTALL = ("pip_config_file", "pip_installer", "keep_pkg_tools")
-FILE: Fields = {
-    **dict.fromkeys((*BUILD, *INSTALL), object),
-    **dict.fromkeys(("graphs", "auth", "store", "http", "checkpointer"), dict),
-    "dependencies": [str],
-    "env": (str, dict),
-}
-CORS: Fields = {
-    **{name: [str] for name in ("allow_origins", "allow_methods", "allow_headers", "expose_headers")},
-    "allow_credentials": bool,
-    "allow_origin_regex": str,
-    "max_age": int,
-}
-STRATEGIES = {"delete", "keep_latest"}
-MAX_TTL = 100 * 365 * 24 * 60  # minutes
 ASSISTANTS = uuid.uuid5(uuid.NAMESPACE_URL, "https://github.com/hawserdb/hawser/assistants")
 EPOCH = "1970-01-01T00:00:00.000000+00:00"
-
-
-def checked_ttl(given: object) -> Json:
-    """Return the time to live of a thread, in minutes, with its strategy."""
-    ttl = checked(given, {"ttl": (int, float), "strategy": STRATEGIES}, required=["ttl"], within="ttl")
-    if not 0 < ttl["ttl"] <= MAX_TTL:
-        raise HTTPException(422, f"ttl must be above 0, and at most {MAX_TTL} minutes")
-    return {"strategy": "delete", **ttl}
-
-
-def factory_parameters(factory: Any) -> dict[str, str]:
-    """Map each parameter of a graph factory to "config" or "runtime"."""
-    kinds = {}
-    for name, parameter in signature_of(factory).parameters.items():
-        if name == "runtime" or "ServerRuntime" in str(parameter.annotation):
-            kinds[name] = "runtime"
-        elif name == "config" or "RunnableConfig" in str(parameter.annotation):
-            kinds[name] = "config"
-        elif parameter.default is parameter.empty and parameter.kind not in (parameter.VAR_KEYWORD, parameter.VAR_POSITIONAL):
-            raise Invalid(f"the parameter {name!r} of a graph factory needs the annotation RunnableConfig or ServerRuntime")
-    return kinds
+ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
 
 
 class Project:
-    """The contents of ``langgraph.json``. Loading it extends the environment and ``sys.path``."""
+    """The objects that a project's file names. Loading them extends the environment and ``sys.path``.
 
-    def __init__(self, file: pathlib.Path) -> None:
-        self.folder = file.resolve().parent
-        self.graphs: dict[str, Any] = {}
-        self.paths: dict[str, str] = {}
+    The constructor raises CannotStart with all obstacles. ``replace_storage`` accepts a project's own checkpointer and store.
+    """
+
+    def __init__(self, file: pathlib.Path, *, replace_storage: bool = False) -> None:
+        findings = Findings()
+        config = self.config = read_config(file, findings, replace_storage=replace_storage)
+        self.folder, self.http, self.cors, self.ttl = config.folder, config.http, config.http.cors, config.thread_ttl
+        self.notes = findings.notes
+        self.store = dict(config.store)
+        self.auth: Auth | None = None
+        self.app: Starlette | None = None
+        self.graphs: dict[str, Pregel[Any, Any, Any, Any] | Factory] = {}
+        self.paths = {name: entry.path for name, entry in config.graphs.items()}
         """The path of each graph, as the file has it."""
-        self.assistants: dict[str, Json] = {}
+        self.assistants = {name: _default_assistant(name, entry) for name, entry in config.graphs.items()}
         """The default assistant of each graph, by the graph's name."""
+        self._importer = Importer(self.folder)
+        self._keys_by_problem: dict[str, list[str]] = {}
+        self._load()
+        problems = [f"{', '.join(keys)}: {problem}" for problem, keys in self._keys_by_problem.items()]
+        if findings.obstacles or problems:
+            raise CannotStart.of([*findings.obstacles, *problems])
+
+    @contextlib.contextmanager
+    def _checking(self, key: str) -> Iterator[None]:
+        """Record the error of a block as an obstacle. Keys with the same problem share one obstacle."""
         try:
-            given = json.loads(file.read_bytes())
-        except ValueError as error:
-            raise Invalid(f"{file} must be JSON, without comments or trailing commas: {error}") from None
-        except OSError as error:
-            raise Invalid(f"cannot read {file}: {error}; pass the path of langgraph.json with --config") from None
+            yield
+        except Invalid as error:
+            self._keys_by_problem.setdefault(str(error), []).append(key)
+
+    def _load(self) -> None:
+        with self._checking("env"):
+            load_environment(self.config)
+        extend_path(self.config)
+        if self.config.auth is not None:  # Studio has no exemption here, and no OpenAPI document is served
+            with self._checking("auth.path"):
+                self.auth = check_auth(self._importer.load(self.config.auth))
+        if index := self.store.get("index"):
+            with self._checking("store.index.embed"):
+                self.store["index"] = {**index, "embed": self._load_embedder(index.get("embed"))}
+        if self.http.app is not None:
+            with self._checking("http.app"):
+                self.app = self._load_app(self.http.app)
+        for name, path in self.paths.items():
+            with self._checking(f"graphs.{name}"):
+                self.graphs[name] = self._load_graph(name, path)
+        with self._checking(ENCRYPTION_KEY):  # last, because a module can load further variables
+            if os.environ.get(ENCRYPTION_KEY):
+                raise Invalid(
+                    "this server would store checkpoints, requests and events unencrypted; encrypt the nodes' disks "
+                    "and backups instead, and remove the variable from the environment and the env file"
+                )
+
+    def _load_embedder(self, embed: object) -> object:
+        if not isinstance(embed, str):
+            raise Invalid(
+                'the key must be a model such as "openai:text-embedding-3-small", or a function such as "./file.py:embed"'
+            )
+        if ".py:" in embed:
+            own = self._importer.load(embed)
+            return AsyncEmbedder(own) if is_async(own) else own
         try:
-            self._load(checked(given, FILE, required=["graphs"]))
-        except HTTPException as error:
-            raise Invalid(f"{file}: {error.detail}") from None
+            return ensure_embeddings(embed)
+        except Exception as error:  # each provider has its own errors
+            cause = " ".join(str(error).split()).rstrip(".")
+            raise Invalid(
+                f"cannot create {embed!r}: {cause}; install langchain and the provider's package, and set its key"
+            ) from None
 
-    def _load(self, config: Json) -> None:
-        http = checked(config.get("http", {}), {"app": str, "cors": dict}, within="http")
-        self.cors = checked(http.get("cors", {}), CORS, within="http.cors")
-        self.store = checked(config.get("store", {}), {"index": dict, "ttl": dict}, within="store")
-        self.ttl = _default_ttl(config.get("checkpointer", {}))
-        self._prepare_process(config)
-        self.auth = None
-        if "auth" in config:  # Studio has no exemption here, and no OpenAPI document is served
-            fields = {"path": str, "disable_studio_auth": bool, "openapi": dict}
-            self.auth = check_auth(self._import(checked(config["auth"], fields, required=["path"], within="auth")["path"]))
-        if ".py:" in str(embed := self.store.get("index", {}).get("embed")):
-            self.store["index"]["embed"] = self._import(embed)
-        self.app: Starlette | None = self._import(http["app"]) if "app" in http else None
-        if self.app and (not isinstance(self.app, Starlette) or self.app.user_middleware):
-            raise Invalid("http.app must be a Starlette or FastAPI application without middleware; add middleware to create_app()")
-        for name, entry in config["graphs"].items():
-            given = {"path": entry} if isinstance(entry, str) else entry
-            self._add_graph(name, checked(given, {"path": str, "description": str}, required=["path"], within=f"graphs.{name}"))
+    def _load_app(self, path: str) -> Starlette:
+        app = self._importer.load(path)
+        if not isinstance(app, Starlette):
+            raise Invalid(f"{path} is no Starlette or FastAPI application; mount it in one, and name that application")
+        return app
 
-    def _prepare_process(self, config: Json) -> None:
-        env = config.get("env", {})
-        for name, value in (_read_env(self.folder / env) if isinstance(env, str) else env).items():
-            if value is not None:
-                os.environ.setdefault(name, str(value))
-        for dependency in (".", *config.get("dependencies", ())):
-            folder = (self.folder / dependency).resolve()
-            if folder != self.folder and (folder / "__init__.py").exists():
-                _add_path(folder.parent)
-                sys.path.append(str(folder))  # last, so that agent/agent.py does not hide its own package
-            for root in (folder, folder / "src"):
-                if root.is_dir():
-                    _add_path(root)
-
-    def _add_graph(self, name: str, entry: Json) -> None:
-        graph = self._import(entry["path"])
+    def _load_graph(self, name: str, path: str) -> Pregel[Any, Any, Any, Any] | Factory:
+        graph = self._importer.load(path)
         if isinstance(graph, StateGraph):
-            graph = graph.compile()
-        if not isinstance(graph, Pregel):
-            if not callable(graph):
-                raise Invalid(f"{entry['path']} is neither a graph nor a function that returns a graph")
-            factory_parameters(graph)
-        self.graphs[name], self.paths[name] = graph, entry["path"]
-        self.assistants[name] = {
-            "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
-            "graph_id": name,
-            "name": name,
-            "description": entry.get("description"),
-            "config": {},
-            "context": {},
-            "metadata": {"created_by": "system"},
-            "version": 1,
-            "created_at": EPOCH,
-            "updated_at": EPOCH,
-        }
+            try:
+                graph = graph.compile()
+            except ValueError as error:
+                raise Invalid(f"cannot compile {path}: {error}; correct the graph") from None
+        if isinstance(graph, Pregel):
+            self._note_replaced_storage(name, graph)
+            return graph
+        if not callable(graph):
+            raise Invalid(f"{path} is neither a graph nor a function that returns a graph; call it in the node of a StateGraph")
+        factory = Factory(graph)
+        if factory.ignored:
+            advice = "to receive the config, annotate it with RunnableConfig"
+            self.notes.append(f"the parameter {factory.ignored!r} of {path} keeps its default; {advice}")
+        return factory
 
-    def _import(self, path: str) -> Any:
-        source, _, name = path.rpartition(":")
-        if not source or source.endswith((".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")):
-            raise Invalid(f"{path!r} must have the form ./file.py:name or module:name; JavaScript is not supported")
-        module = _import_file((self.folder / source).resolve()) if source.endswith(".py") else importlib.import_module(source)
-        if not hasattr(module, name):
-            raise Invalid(f"{source} does not define {name!r}")
-        return getattr(module, name)
+    def _note_replaced_storage(self, name: str, graph: Pregel[Any, Any, Any, Any]) -> None:
+        saver = graph.checkpointer if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
+        for own in (saver, graph.store):
+            if own is not None and not isinstance(own, (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)):
+                self.notes.append(f"Hawser replaces the {type(own).__name__} of the graph {name!r}, whose data is not visible")
 
     def default_assistant(self, name: str) -> Json | None:
         """Return the default assistant with an id or with the name of its graph."""
         return self.assistants.get(name) or next((each for each in self.assistants.values() if each["assistant_id"] == name), None)
 
 
-def _default_ttl(checkpointer: Json) -> Json | None:
-    fields = {"default_ttl": (int, float), "strategy": STRATEGIES, "sweep_interval_minutes": (int, float)}
-    ttl = checked(checked(checkpointer, {"ttl": dict}, within="checkpointer").get("ttl", {}), fields, within="checkpointer.ttl")
-    return checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")}) if "default_ttl" in ttl else None
-
-
-def _read_env(file: pathlib.Path) -> dict[str, str | None]:
-    """Return the variables in a file. The file may be missing, because deployments usually set the environment instead."""
-    try:
-        return dotenv.dotenv_values(file, encoding="utf-8-sig")
-    except UnicodeError:
-        raise Invalid(f"cannot decode {file}; save it as UTF-8") from None
-    except OSError as error:
-        raise Invalid(f"cannot read {file}: {error.strerror}") from None
-
-
-def _add_path(folder: pathlib.Path) -> None:
-    if str(folder) not in sys.path:
-        sys.path.insert(0, str(folder))
-
-
-def _import_file(file: pathlib.Path) -> object:
-    """Import a file under its ordinary name, because checkpoints name the modules of their classes."""
-    if not file.is_file():
-        raise Invalid(f"{file} does not exist; paths in langgraph.json are relative to that file")
-    outside_package = [folder for folder in file.parents if not (folder / "__init__.py").exists()]
-    for root in (*(folder for folder in outside_package if str(folder) in sys.path), outside_package[0], file.parent):
-        _add_path(root)
-        parts = file.relative_to(root).with_suffix("").parts
-        if not any("." in part for part in parts) and _is_found_in(root, parts[0]):
-            module = importlib.import_module(".".join(parts).removesuffix(".__init__"))
-            if pathlib.Path(module.__file__ or "").resolve() == file:
-                return module
-    raise Invalid(f"cannot import {file}, because its name contains a dot or belongs to another module; rename the file")
-
-
-def _is_found_in(root: pathlib.Path, name: str) -> bool:
-    """Report whether Python imports a top-level module or package from a folder."""
-    if not (spec := importlib.util.find_spec(name)):
-        return False
-    paths = spec.submodule_search_locations or ([spec.origin] if spec.origin and spec.has_location else [])
-    return any(pathlib.Path(path).resolve().parent == root for path in paths)
+def _default_assistant(name: str, entry: GraphEntry) -> Json:
+    return {
+        "assistant_id": str(uuid.uuid5(ASSISTANTS, name)),
+        "graph_id": name,
+        "name": name,
+        "description": entry.description,
+        "config": {},
+        "context": {},
+        "metadata": {"created_by": "system"},
+        "version": 1,
+        "created_at": EPOCH,
+        "updated_at": EPOCH,
+    }

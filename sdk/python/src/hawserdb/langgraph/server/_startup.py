@@ -7,15 +7,22 @@ from __future__ import annotations
 
 import json
 import os
+import sys
 from typing import Any
 
-from ...errors import Invalid
+from ._config import AEGRA_FILE
+from ._imports import OTHER_SERVERS, PUBLIC_APIS
 from ._project import Project
 from ._records import Records, log
 from ._state import OWN_TIMEOUT
-from .compat import has_handlers
+from .compat import handler_of, has_handlers
 
-ENCRYPTION_KEY = "LANGGRAPH_AES_KEY"
+RESOURCES = {  # the actions that return or change the data of a user
+    "threads": ("read", "search", "update", "delete", "create_run"),
+    "assistants": ("read", "search", "update", "delete"),
+    "crons": ("read", "search", "update", "delete"),
+    "store": ("get", "search", "put", "delete", "list_namespaces"),
+}
 STORAGE = "the server stores all data in Hawser; see HAWSER_URL"
 NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with advice
     **dict.fromkeys(("DATABASE_URI", "POSTGRES_URI", "POSTGRES_URI_CUSTOM", "LANGGRAPH_POSTGRES_POOL_MAX_SIZE"), STORAGE),
@@ -35,21 +42,39 @@ NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with a
 
 
 def check_environment() -> None:
-    """Raise Invalid if the environment asks for encryption."""
-    if os.environ.get(ENCRYPTION_KEY):
-        raise Invalid(
-            f"{ENCRYPTION_KEY} is set, but this server would store checkpoints, requests and events unencrypted; "
-            "encrypt the nodes' disks and backups instead, and remove the variable from the environment and the env file"
-        )
+    """Do nothing, because Project checks the environment."""
 
 
 def log_notes(project: Project) -> None:
     """Log the settings that have no effect, or that protect less than they seem to. Values are never logged."""
+    for note in project.notes:
+        log.warning("%s", note)
     for name, advice in NO_EFFECT.items():
         if os.environ.get(name):
             log.warning("%s has no effect on Hawser's server: %s", name, advice)
+    for package, server in OTHER_SERVERS.items():
+        if package in sys.modules:
+            log.warning("the project imports %s, but %s and its database are not running; %s", package, server, PUBLIC_APIS)
     if project.auth and not has_handlers(project.auth):
         log.warning("all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one")
+    if (project.folder / AEGRA_FILE).exists() or project.config.is_for_aegra or "aegra_api" in sys.modules:
+        _log_differences_from_aegra(project)
+
+
+def _log_differences_from_aegra(project: Project) -> None:
+    if not project.config.is_for_aegra and (project.folder / AEGRA_FILE).exists():
+        log.warning("the server has read %s; to use %s instead, pass --config %s", project.config.file.name, AEGRA_FILE, AEGRA_FILE)
+    if not (auth := project.auth):
+        if (project.folder / "auth.py").exists():
+            log.warning("older releases of Aegra load auth.py and isolate its users, but Hawser needs that file in auth.path")
+        return
+    shared = [name for name, actions in RESOURCES.items() if not all(handler_of(auth, name, action) for action in actions)]
+    log.warning(
+        "Aegra isolates users by itself, but Hawser isolates them only through the filters of @auth.on handlers. %s",
+        f"Users can access each other's data in: {', '.join(shared)}; add handlers for all actions"
+        if shared
+        else "Check that each handler returns a filter for the user, or limits the store's namespace",
+    )
 
 
 async def record_project(records: Records, project: Project) -> None:

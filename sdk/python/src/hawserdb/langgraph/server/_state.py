@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator
+import json
+from collections.abc import AsyncIterator, Sequence
 from typing import Any, cast
 
 from langgraph.types import StateSnapshot
@@ -17,16 +18,17 @@ from ...aio import AsyncOwned
 from ...errors import HawserError
 from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
+from ._factory import Factory
 from ._records import retried
-from ._wire import PAGE, Fields, Json, checked, pick, selection
+from ._wire import PAGE, Fields, Json, checked, pick, selected
 from .compat import without_validation
 
 CHECKPOINT: Fields = {"thread_id": str, "checkpoint_ns": str, "checkpoint_id": str, "checkpoint_map": dict}
 READ: Fields = {"subgraphs": bool, "select": [str], "checkpoint": dict}
 UPDATE: Fields = {"values": object, "as_node": str, "checkpoint": dict, "checkpoint_id": str}
 HISTORY: Fields = {"limit": PAGE["limit"], "before": (str, dict), "metadata": dict, "checkpoint": dict, "select": [str]}
-SHOWN = ("values", "next", "tasks", "checkpoint", "metadata", "created_at", "parent_checkpoint", "interrupts")
 OWN_TIMEOUT = 30.0  # seconds
+MAX_GRAPHS = 20  # graphs that one listing builds at a time
 BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers of a run
 
 
@@ -102,6 +104,54 @@ async def snapshot(
     return state
 
 
+async def snapshots(backend: Backend, threads: Sequence[Json], caller: Caller) -> dict[str, StateSnapshot | Exception]:
+    """Return the newest states of threads by their ids, or the errors of their graphs. Similar threads share one graph."""
+    found: dict[str, StateSnapshot | Exception] = {}
+    groups: dict[object, list[Json]] = {}
+    limit = asyncio.Semaphore(MAX_GRAPHS)
+
+    async def read_group(group: list[Json]) -> None:
+        try:
+            async with limit:
+                await _read_with_one_graph(backend, group, caller, found)
+        except HawserError as error:
+            found.update({thread["thread_id"]: error for thread in group})
+        except Exception as error:  # the project's code can fail for a single thread
+            if unread := [thread for thread in group if thread["thread_id"] not in found]:
+                found[unread[0]["thread_id"]] = error
+                await asyncio.gather(*(read_group([thread]) for thread in unread[1:]))
+
+    for thread in threads:
+        groups.setdefault(await _graph_key(backend, thread), []).append(thread)
+    await asyncio.gather(*map(read_group, groups.values()))
+    return found
+
+
+async def _read_with_one_graph(backend: Backend, group: list[Json], caller: Caller, found: dict[str, Any]) -> None:
+    if len(group) == 1:
+        found[group[0]["thread_id"]] = await snapshot(backend, group[0], caller)
+        return
+    async with reading(backend, group[0], caller) as first:
+        for thread in group:
+            found[thread["thread_id"]] = await Reader(first.graph, cast("Json", _config(backend, thread, caller, {}))).state()
+
+
+async def _graph_key(backend: Backend, thread: Json) -> object:
+    """Return a value that is equal for the threads that one graph can read.
+
+    A factory with a config can build another graph for each thread. The state of a thread without tasks consists only of its
+    channels, so such threads share a graph if they have the same config and have written the same channels.
+    """
+    graph = backend.project.graphs.get(name := thread.get("graph_id", ""))
+    if graph is not None and not (isinstance(graph, Factory) and graph.takes_config):
+        return name
+    if graph is None or thread["status"] != "idle":
+        return (thread["thread_id"],)
+    saved = await backend.saver.aget_tuple({"configurable": {"thread_id": thread["thread_id"]}})
+    channels = frozenset(saved.checkpoint["channel_versions"] if saved else ())
+    return name, thread.get("assistant_id"), json.dumps(thread["config"], sort_keys=True), channels
+
+
 def checkpoint_id_of(state: StateSnapshot) -> str:
     """Return the id of a state's checkpoint, or an empty string."""
     return str(state.config["configurable"].get("checkpoint_id", ""))
@@ -147,13 +197,13 @@ async def read(call: Call) -> Json:
     thread, _ = await call.thread()
     checkpoint = checkpoint_in({**call.options, **call.request.path_params})
     state = await snapshot(call.backend, thread, call.caller, checkpoint, subgraphs=call.options.get("subgraphs", False))
-    return pick(view(state), selection(call.options, SHOWN))
+    return selected(view(state), call.options)
 
 
 async def history(call: Call) -> list[Json]:
     """Return the states of a thread, newest first."""
     thread, _ = await call.thread()
-    options, names = call.options, selection(call.options, SHOWN)
+    options = call.options
     if before := options.get("before"):
         given = {"checkpoint_id": before} if isinstance(before, str) else before.get("configurable", before)
         before = {"configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")}
@@ -162,7 +212,7 @@ async def history(call: Call) -> list[Json]:
     async with call.backend.graph(config, call.caller, "threads.read") as graph:
         query = {"filter": options.get("metadata"), "before": before, "limit": options.get("limit", 10)}
         states = without_validation(graph).aget_state_history(config, **query)
-        return [pick(view(state), names) async for state in states]
+        return [selected(view(state), options) async for state in states]
 
 
 @contextlib.asynccontextmanager
@@ -189,7 +239,8 @@ async def update(call: Call) -> Json:
     async def set_status() -> None:
         agent, current = await call.records.get("threads", thread["thread_id"])
         if not current["open"]:
-            await call.records.save(agent, {**current, "status": status_of(await snapshot(backend, current, caller))})
+            status = status_of(await snapshot(backend, current, caller))
+            await call.records.save(agent, {**current, "status": status, "state_updated_at": call.records.timestamp()})
 
     async with own_idle(backend, thread["thread_id"], allowed) as own, backend.graph(config, caller, "threads.update") as graph:
         before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])

@@ -5,16 +5,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import types
 import weakref
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from typing import Any
 
 from ..._adapters.compat import LANGCHAIN_CORE
 from ..._adapters.release import Release
+from ..compat import RUNTIME
 
-LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.3.5")
+LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2.25")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
 LANGGRAPH.refuse_newer()
@@ -24,6 +26,7 @@ _LANGGRAPH_PARTS = {
     **{f"{_LOOP}.{name}": "" for name in ("channels", "tasks", "tick.control")},
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
     "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
+    "langgraph.pregel.main.Pregel.__init__._serde_allowlist": "",
     "langgraph.types._interrupt_id": "ns answered",
 }
 
@@ -31,7 +34,7 @@ with LANGGRAPH.checked(_LANGGRAPH_PARTS):
     from langgraph.channels import UntrackedValue
     from langgraph.pregel import Pregel
     from langgraph.pregel._loop import PregelLoop
-    from langgraph.runtime import RunControl
+    from langgraph.runtime import RunControl, Runtime
     from langgraph.store.base import BaseStore
     from langgraph.stream import StreamChannel as StreamChannel
     from langgraph.stream import StreamTransformer as StreamTransformer
@@ -39,6 +42,7 @@ with LANGGRAPH.checked(_LANGGRAPH_PARTS):
 
 with LANGCHAIN_CORE.checked({}):
     from langchain_core.language_models._compat_bridge import message_to_events as message_to_events
+    from langchain_core.runnables.config import var_child_runnable_config
 
 _SDK_PARTS = (
     "langgraph_sdk.Auth._authenticate_handler",
@@ -94,6 +98,37 @@ def server_runtime(purpose: Any, user: Any, store: BaseStore, context: Any) -> o
     return _ReadRuntime(access_context=purpose, user=user, store=store)
 
 
+class _StoreConfig(dict[str, Any]):
+    """A config from which only ``get_store()`` reads. It has no items, so a graph inherits nothing, and keeps its own store."""
+
+    def __init__(self, store: BaseStore) -> None:
+        self._configurable = {RUNTIME: Runtime[None](store=store)}
+
+    def __bool__(self) -> bool:
+        return True
+
+    def __missing__(self, key: str) -> object:
+        return {"configurable": self._configurable}[key]
+
+
+@contextlib.contextmanager
+def ambient_store(store: BaseStore) -> Iterator[None]:
+    """Make LangGraph's ``get_store()`` return a store in a block, outside of any node."""
+    config: Any = _StoreConfig(store)
+    token = var_child_runnable_config.set(config)
+    try:
+        yield
+    finally:
+        var_child_runnable_config.reset(token)
+
+
+def copy_of(graph: Any, **changes: object) -> Any:
+    """Return a changed copy of a graph. LangGraph's copy omits the classes that ``compile`` has allowed for deserialization."""
+    copy = graph.copy(changes)
+    copy._serde_allowlist = graph._serde_allowlist
+    return copy
+
+
 class _RootControl(RunControl):
     """Drains one graph, unless a new process would lack one of its values."""
 
@@ -129,7 +164,7 @@ def without_validation(graph: Any) -> Any:
         name: node.copy({"mapper": None, "subgraphs": [without_validation(each) for each in node.subgraphs]})
         for name, node in graph.nodes.items()
     }
-    return graph.copy({"nodes": nodes})
+    return copy_of(graph, nodes=nodes)
 
 
 def validate_input(graph: Any, name: str, values: Mapping[str, Any]) -> None:
