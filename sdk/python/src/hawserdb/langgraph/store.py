@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import copy
+import functools
 import hashlib
 import heapq
 import itertools
@@ -44,6 +45,7 @@ from .._client.client import Hawser, client_of
 from .._store.several import load_all
 from ._connection import Connection, Ready, connect
 from ._namespace import EXPIRES, NamespaceItems, Stored, host_time, is_expired, is_stale, may_have_expired
+from ._recovery import is_expiry_paused
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
 
@@ -232,7 +234,7 @@ class HawserStore(BaseStore):
     def _get(self, op: GetOp) -> Item | None:
         name, key = self._name(op.namespace), sanitize(str(op.key))
         item = self._namespace_cache[name].read().get(key)
-        if not item or (self._omits and is_expired(item, self._clock())):
+        if not item or (self._omits and is_expired(item, self._clock()) and not is_expiry_paused(self.hawser, name)):
             return None
         if op.refresh_ttl:
             self._refresh([LocatedItem(name, op.namespace, key, item)])
@@ -262,6 +264,7 @@ class HawserStore(BaseStore):
         candidates = {version.agent: (namespace, version.size) for namespace, version in namespaces}
         small = [(name, 0) for name, (_, size) in candidates.items() if size <= SMALL]
         loaded = (load_all(self.hawser, small[i : i + BATCH]) for i in range(0, len(small), BATCH))
+        is_paused = functools.cache(lambda: is_expiry_paused(self.hawser, next(iter(candidates))))
         for name, items in itertools.chain(
             ((name, json.loads(state)) for batch in loaded for name, _, state in batch),
             ((name, self._namespace_cache[name].read()) for name, (_, size) in candidates.items() if size > SMALL),
@@ -269,7 +272,7 @@ class HawserStore(BaseStore):
             yield from (
                 LocatedItem(name, candidates[name][0], key, item)
                 for key, item in items.items()
-                if not (self._omits and is_expired(item, self._clock()))
+                if not (self._omits and is_expired(item, self._clock()) and not is_paused())
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
@@ -315,12 +318,14 @@ class HawserStore(BaseStore):
         return sorted({namespace[: op.max_depth] for namespace in nonempty})[op.offset : op.offset + op.limit]
 
     def sweep_ttl(self) -> int:
-        """Delete the expired items, and return their number."""
+        """Delete the expired items, and return their number. No item expires while retention is paused after a restore."""
         due = [
             (version.agent, namespace)
             for namespace, version in self._namespaces()
             if may_have_expired(version.labels, self._clock())
         ]
+        if due and is_expiry_paused(self.hawser, due[0][0]):
+            return 0
         return sum(self._namespace_cache[name].sweep(self._labels(name, namespace)) for name, namespace in due)
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import datetime
+import math
 import uuid
 import zoneinfo
 from collections.abc import Iterator
@@ -16,10 +17,10 @@ from ..._base.cron import UTC, Cron
 from ...aio import AsyncAgent
 from . import _assistants, _records
 from ._admission import REPEATABLE, Admission
-from ._auth import Caller, Filter
+from ._auth import ANY, Caller, Filter
 from ._backend import Backend, Call
-from ._records import log, retried
-from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, seconds_of, selection
+from ._records import due_of, log, retried, thread_tags
+from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, selection
 
 OWN: Fields = {"schedule": str, "timezone": str, "end_time": str, "enabled": bool, "on_run_completed": {"delete", "keep"}}
 FIELDS: Fields = {**REPEATABLE, **OWN}
@@ -27,24 +28,31 @@ COUNT: Fields = {"assistant_id": str, "thread_id": str, "metadata": dict, "enabl
 KEYS = ("cron_id", "assistant_id", "thread_id", "created_at", "updated_at", "next_run_date")
 SEARCH: Fields = {**COUNT, **SORTED, "sort_by": {*KEYS, "end_time"}}
 SHOWN = (*KEYS, *OWN, "payload", "metadata", "user_id")
+ON_TIME = 3.0  # seconds after its scheduled time in which a run starts even if the cron has ended meanwhile
+
+
+def _zone(cron: Json) -> datetime.tzinfo:
+    try:
+        return zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
+    except (KeyError, ValueError, OSError):
+        raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
+
+
+def _end(cron: Json) -> float:
+    """Return the time after which a cron starts no run. An ``end_time`` without an offset is in the cron's time zone."""
+    if not cron["end_time"]:
+        return math.inf
+    try:
+        end = datetime.datetime.fromisoformat(cron["end_time"].replace("Z", "+00:00"))
+        return end.replace(tzinfo=end.tzinfo or _zone(cron)).timestamp()
+    except (ValueError, OverflowError):
+        raise HTTPException(422, "end_time must be a time such as 2030-01-01T00:00:00Z") from None
 
 
 def _next_date(cron: Json, now: float) -> str | None:
     """Return the first scheduled time from now on, or None if the cron is disabled or has ended."""
-    try:
-        zone = zoneinfo.ZoneInfo(cron["timezone"]) if cron["timezone"] else UTC
-    except (KeyError, ValueError, OSError):
-        raise HTTPException(422, "timezone must be an IANA name, such as Europe/Paris") from None
-    date = Cron(cron["schedule"], zone).after(datetime.datetime.fromtimestamp(now, UTC))
-    try:
-        has_ended = cron["end_time"] and date > datetime.datetime.fromisoformat(cron["end_time"].replace("Z", "+00:00"))
-    except (TypeError, ValueError):
-        raise HTTPException(422, "end_time must be a time with an offset, such as 2030-01-01T00:00:00Z") from None
-    return date.isoformat() if cron["enabled"] and not has_ended else None
-
-
-def _due(cron: Json) -> float:
-    return seconds_of(cron["next_run_date"]) if cron.get("next_run_date") else 0
+    date = Cron(cron["schedule"], _zone(cron)).after(datetime.datetime.fromtimestamp(now, UTC))
+    return date.isoformat() if date.timestamp() <= _end(cron) and cron["enabled"] else None
 
 
 def _user_id(caller: Caller) -> object:
@@ -57,11 +65,13 @@ def _value(call: Call, **ids: object) -> Json:
     return {**pick(call.options, OWN), **ids, "payload": payload, "metadata": payload["metadata"]}
 
 
-async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed: Filter) -> Json:
+async def _save(
+    call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed: Filter, others: dict[AsyncAgent, Json] | None = None
+) -> Json:
     given = exact(value["payload"], "the cron")
     metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
     payload = {**cron["payload"], **given, "metadata": metadata}
-    checked(payload.get("config", {}), _assistants.CONFIG, within="config")
+    thread_tags(checked(payload.get("config", {}), _assistants.CONFIG, within="config"))
     cron |= {
         **pick(call.options, OWN),
         "metadata": metadata,
@@ -74,7 +84,7 @@ async def _save(call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed:
     if cron["thread_id"] and cron["on_run_completed"] == "delete":
         raise HTTPException(422, "on_run_completed can delete only the threads of a cron that has no thread of its own")
     allowed.check_write(cron)
-    await call.records.save(agent, cron, due=_due(cron))
+    await call.records.save(agent, cron, others, due=due_of(cron, call.records.now()))
     return pick(cron, SHOWN)
 
 
@@ -83,11 +93,15 @@ async def create(call: Call) -> Json:
     key, thread_id = new_id(), call.id("thread_id") if call.request.path_params else None
     value = _value(call, cron_id=key, thread_id=thread_id, user_id=_user_id(call.caller))
     allowed = await call.authorize(value)
-    if thread_id:
-        await call.records.get("threads", thread_id, await call.caller.authorize("threads.read", {"thread_id": thread_id}))
+    readable = await call.caller.authorize("threads.read", {"thread_id": thread_id}) if thread_id else ANY
     cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "enabled": True}
     cron["created_at"] = call.records.timestamp()
-    return await _save(call, call.records.agent("crons", key), {**cron, "metadata": {}, "payload": {}}, value, allowed)
+
+    async def change() -> Json:
+        thread = dict([await call.records.get("threads", thread_id, readable)]) if thread_id else None
+        return await _save(call, call.records.agent("crons", key), {**cron, "metadata": {}, "payload": {}}, value, allowed, thread)
+
+    return await retried(change)
 
 
 async def read(call: Call) -> Json:
@@ -126,8 +140,9 @@ async def _scan(call: Call) -> Iterator[Json]:
 
 async def search(call: Call) -> list[Json]:
     """Return a page of crons."""
-    names = selection(call.options, SHOWN)
-    return [pick(cron, names) for cron in await _records.page(await _scan(call), call.options)]
+    names = selection(call.options, (*SHOWN, "now")) if call.options.get("select") else SHOWN
+    crons = await _records.page(await _scan(call), call.options)
+    return [pick({**cron, "now": call.records.timestamp()}, names) for cron in crons]
 
 
 async def count(call: Call) -> int:
@@ -138,17 +153,21 @@ async def count(call: Call) -> int:
 async def sweep(backend: Backend, cron_id: str) -> float:
     """Start a cron's run if it is due. Return the next time, or 0 for none. A repeated call derives the same run id."""
     agent, cron = await backend.records.find("crons", cron_id)
-    if 0 < _due(cron) <= backend.records.now():
-        run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
-        options = {
-            **cron["payload"],
-            "metadata": {**cron["metadata"], "cron_id": cron_id},
-            "on_completion": cron["on_run_completed"],
-        }
-        try:
-            await Admission(backend, Caller.of(backend.project.auth, cron), cron["thread_id"], options, run_id).admit()
-        except HTTPException as error:
-            log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)
+    now = backend.records.now()
+    if 0 < (due := due_of(cron, now)) <= now:
+        if now <= max(_end(cron), due + ON_TIME):
+            await _start(backend, agent, cron)
         cron["next_run_date"] = _next_date(cron, backend.records.now())
         await backend.records.save(agent, cron)
-    return _due(cron)
+    return due_of(cron, now)
+
+
+async def _start(backend: Backend, agent: AsyncAgent, cron: Json) -> None:
+    cron_id = cron["cron_id"]
+    run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
+    options = {**cron["payload"], "metadata": {**cron["metadata"], "cron_id": cron_id}, "on_completion": cron["on_run_completed"]}
+    caller = Caller.of(backend.project.auth, cron)
+    try:
+        await Admission(backend, caller, cron["thread_id"], options, run_id).admit()
+    except HTTPException as error:
+        log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)

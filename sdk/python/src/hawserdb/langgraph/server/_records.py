@@ -4,7 +4,8 @@
 """Stores threads, runs, assistants and crons as agents, and finds them by tags.
 
 Any process changes a record by compare-and-swap. A thread's ``open`` lists its unfinished runs in order, and its
-``attempt`` counts the executions on the thread, so that only the latest worker can end a run.
+``attempt`` counts the executions on the thread, so that only the latest worker can end a run. The other agents of a thread are
+created only together with a save of its record, so that none appears after the thread was erased.
 """
 
 from __future__ import annotations
@@ -18,12 +19,13 @@ import logging
 import random
 import weakref
 from collections.abc import Awaitable, Callable, Collection, Iterator
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from starlette.exceptions import HTTPException
 
 from ...aio import AsyncAgent, AsyncHawser
-from ...errors import Conflict, HawserError, NotFound
+from ...errors import Conflict, HawserError, NotFound, TooLarge
+from .._recovery import is_undeleted
 from ._auth import ANY, Filter
 from ._index import MAX_INDEXED, MAX_KEYS, metadata_tags, outdated_tags, queries_for, string_keys
 from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp_of
@@ -34,6 +36,9 @@ LISTED, DUE, STATELESS, IDLE = "listed:", "due", "stateless", "stateless:idle"  
 MAX_ORDER = 2**53 - 1
 MAX_CONFLICTS = 50
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
+RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
+CLAIM_TIMEOUT = 30.0  # seconds
+MAX_THREAD_TAGS, MAX_THREAD_TAG = 15, 117  # items of thread_tags, and bytes of each; an open run has one further tag
 log = logging.getLogger("hawserdb")
 
 
@@ -55,6 +60,42 @@ def contains(value: Any, part: Any) -> bool:
     if isinstance(part, list):
         return isinstance(value, list) and all(any(contains(each, item) for each in value) for item in part)
     return is_equal(value, part)
+
+
+def _undeleted(thread: Json) -> Json:
+    """Return a thread without the mark of a deletion that was completed and then undone. Its runs stay cancelled."""
+    unmarked = {name: value for name, value in thread.items() if name != "is_deleted"}
+    return {**unmarked, "open": [{"cancel": "interrupt", **entry} for entry in thread["open"]]}
+
+
+def due_of(record: Json, now: float) -> float:
+    """Return the time at which the sweeper checks a thread or a cron that is saved now, or 0 for never."""
+    if record.get("is_deleted"):
+        return now + RECHECK
+    if record.get("next_run_date"):
+        return seconds_of(record["next_run_date"])
+    return now + 60 * record["ttl"]["ttl"] if record.get("ttl") else 0
+
+
+def thread_tags(config: Json) -> list[str]:
+    """Return the ``thread_tags`` of a config. Raise 422 if they cannot be tags."""
+    tags = config.get("configurable", {}).get("thread_tags")
+    if tags is None:
+        return []
+    if not (isinstance(tags, list) and len(tags) <= MAX_THREAD_TAGS and all(map(_is_tag, tags))):
+        limits = f"at most {MAX_THREAD_TAGS} printable strings of 1 to {MAX_THREAD_TAG} bytes"
+        raise HTTPException(422, f'config.configurable.thread_tags must be a list of {limits}, such as ["user=anna"]')
+    return tags
+
+
+def _is_tag(tag: object) -> bool:
+    return isinstance(tag, str) and tag.isprintable() and 0 < len(tag.encode()) <= MAX_THREAD_TAG
+
+
+def run_tags(run: Json) -> list[str]:
+    """Return the tags of a run. An open run has its ``thread_tags``, because its thread may have no checkpoint yet."""
+    given = thread_tags(run["request"]["config"]) if "request" in run else []
+    return [f"thread:{run['thread_id']}", *(tag for tag in given if not tag.startswith("thread:"))]
 
 
 class LargeEvents(dict[str, tuple[int, str]]):
@@ -83,7 +124,12 @@ class Records:
     async def find(self, *path: str) -> tuple[AsyncAgent, Json]:
         """Return a handle and its record, which is empty if it does not exist."""
         agent: Any = self.agent(*path)
-        return agent, await agent.load(default={})
+        record = await agent.load(default={})
+        if path[0] == "threads" and record.get("is_deleted"):
+            with contextlib.suppress(NotFound):
+                if is_undeleted(await agent.show(), agent.head):
+                    record = _undeleted(record)
+        return agent, record
 
     async def get(self, kind: str, key: str, allowed: Filter = ANY) -> tuple[AsyncAgent, Json]:
         """Return a handle and its record. Raise 404 if the record is missing or is not allowed."""
@@ -92,10 +138,22 @@ class Records:
             raise HTTPException(404, f"{kind[:-1]} {key.rpartition('/')[2]} not found")
         return agent, record
 
-    async def save(self, agent: AsyncAgent, record: Json, others: dict[AsyncAgent, Json] | None = None, *, due: float = 0) -> None:
-        """Save a searchable record atomically with other records. ``due`` sets the time at which the sweeper checks it."""
-        own_tags, own_order = await self._index(agent, record)
+    async def save(
+        self,
+        agent: AsyncAgent,
+        record: Json,
+        others: dict[AsyncAgent, Json] | None = None,
+        *,
+        due: float = 0,
+        is_update: bool = True,
+    ) -> None:
+        """Save a searchable record atomically with other records.
+
+        ``due`` sets the time at which the sweeper checks the record. Without ``is_update``, the record keeps its ``updated_at``.
+        """
+        own_tags, own_order = await self._index(agent, record, is_update=is_update)
         states, tags, order = {agent: record, **(others or {})}, {agent: own_tags}, {agent: own_order}
+        tags |= {other: run_tags(state) for other, state in states.items() if "outcome" in state}
         if due:
             timer, _ = await self.find(DUE, agent.name.removeprefix(PREFIX + "/"))
             states[timer], tags[timer], order[timer] = {"at": due}, [DUE], due_order(due)
@@ -107,7 +165,52 @@ class Records:
     async def save_and_wake(self, agent: AsyncAgent, thread: Json) -> None:
         """Save a thread, and atomically notify its worker."""
         tags, order = await self._index(agent, thread)
-        await agent.save(thread, tags=tags, order=order, send=[(self.agent("work", thread["thread_id"]).name, {})])
+        try:
+            await agent.save(thread, tags=tags, order=order, send=[(self.agent("work", thread["thread_id"]).name, {})])
+        except NotFound:
+            await self._create_work(thread["thread_id"])
+            raise Conflict("the thread's record has changed") from None
+
+    async def wake(self, thread_id: str) -> None:
+        """Notify the worker of a thread, unless the thread is deleted."""
+        work = self.agent("work", thread_id)
+        try:
+            await work.send({})
+        except NotFound:
+            await self._create_work(thread_id)
+            with contextlib.suppress(NotFound):
+                await work.send({})
+
+    async def _create_work(self, thread_id: str) -> None:
+        """Create the served agent of a thread that was restored without that agent."""
+        async with self.agent("work", thread_id).claim(timeout=CLAIM_TIMEOUT) as own:  # an agent stays fenced after its deletion
+            agent, thread = await self.find("threads", thread_id)
+            if thread and not thread.get("is_deleted") and not own.head:
+                await self.save(agent, thread, {own: {}}, is_update=False)
+
+    async def create_run(self, thread_agent: AsyncAgent, thread: Json, agent: AsyncAgent, run: Json) -> None:
+        """Create the record of a run. Raise Conflict if the thread has changed since it was loaded, or was erased."""
+        try:
+            await self.hawser.save_all({thread_agent: thread, agent: run}, tags={agent: run_tags(run)})
+        except TooLarge:
+            await self.hawser.save_all({thread_agent: thread, agent: {}}, tags={agent: run_tags(run)})
+            await agent.save(run)
+
+    async def open_large(self, thread_id: str, run_id: str, mode: str) -> AsyncAgent:
+        """Return a handle for a run's large events, whose saves fail after an erasure. Raise NotFound if the thread is gone."""
+
+        async def change() -> AsyncAgent:
+            agent: Any = self.agent("large", thread_id, mode)
+            await agent.load(as_=bytes, default=b"")
+            thread_agent, thread = await self.find("threads", thread_id)
+            entries = [*thread["open"], *thread["ended"]] if thread and not thread.get("is_deleted") else []
+            if all(entry["run_id"] != run_id for entry in entries):
+                raise NotFound(f"thread {thread_id} no longer has run {run_id}")
+            if not agent.head:
+                await self.hawser.save_all({thread_agent: thread, agent: {}})
+            return cast("AsyncAgent", agent)
+
+        return await retried(change)
 
     async def set_retention(self) -> None:
         """Make the cluster remove large events with their streams, and the requests of ended runs, which can contain secrets."""
@@ -149,6 +252,8 @@ class Records:
                 raise HTTPException(422, f"the search would read more than {MAX_SCAN} records; filter by a string in metadata")
             agent: Any = hawser.agent(info.name)
             if record := agent.load(default=None):
+                if kind == "threads" and record.get("is_deleted") and is_undeleted(info, agent.head):
+                    record = _undeleted(record)
                 if is_outdated:
                     with contextlib.suppress(Conflict, NotFound):
                         agent.save(record, tags=self._tags(info.name, record), order=_order(record))
@@ -169,24 +274,25 @@ class Records:
             return list(dict.fromkeys([*self._filter_keys, *string_keys(allowed.equal)]))[:MAX_KEYS]
 
         async def change() -> None:
-            agent = await self._load_filter_keys()
+            agent, index = await self._load_filter_keys()
             if (keys := with_new_keys()) != self._filter_keys:
-                await agent.save({"filter_keys": keys})
+                await agent.save({**index, "filter_keys": keys})
                 self._filter_keys = keys
 
         if with_new_keys() != self._filter_keys:
             await retried(change)
 
-    async def _load_filter_keys(self) -> AsyncAgent:
+    async def _load_filter_keys(self) -> tuple[AsyncAgent, Json]:
         agent, index = await self.find("index")
         self._filter_keys = index.get("filter_keys", [])
-        return agent
+        return agent, index
 
-    async def _index(self, agent: AsyncAgent, record: Json) -> tuple[list[str], int]:
+    async def _index(self, agent: AsyncAgent, record: Json, *, is_update: bool = True) -> tuple[list[str], int]:
         """Set the update time of a record, and return its tags and its order."""
         if len(string_keys(record["metadata"])) > MAX_INDEXED:
             await self._load_filter_keys()
-        record["updated_at"] = self.timestamp()
+        if is_update:
+            record["updated_at"] = self.timestamp()
         return self._tags(agent.name, record), _order(record)
 
     def _tags(self, name: str, record: Json) -> list[str]:
@@ -222,9 +328,12 @@ async def page(records: Iterator[Json], options: Json) -> list[Json]:
     key, is_descending = options.get("sort_by", "updated_at"), options.get("sort_order") != "asc"
     start = options.get("offset", 0)
 
+    def value(record: Json) -> str:
+        return str(record.get(key, record["updated_at"]) or "")  # a thread has no state_updated_at before its first run
+
     def read() -> list[Json]:
         is_sorted = key == "updated_at" and is_descending
-        ordered = records if is_sorted else sorted(records, key=lambda record: record[key] or "", reverse=is_descending)
+        ordered = records if is_sorted else sorted(records, key=value, reverse=is_descending)
         return list(itertools.islice(ordered, start, start + options.get("limit", 10)))
 
     return await asyncio.to_thread(read)

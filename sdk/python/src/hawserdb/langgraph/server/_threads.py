@@ -7,49 +7,70 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import Sequence
 
+from langgraph.types import StateSnapshot
 from starlette.exceptions import HTTPException
 
+from ...aio import AsyncAgent
 from ...errors import Conflict, Fenced, HawserError, NotFound
-from . import _records
+from .._recovery import is_expiry_paused
+from . import _records, _restored
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend, Call
-from ._project import STRATEGIES, checked_ttl
-from ._records import log, retried
-from ._state import OWN_TIMEOUT, own_idle, snapshot, status_of
+from ._config import STRATEGIES, checked_ttl
+from ._records import RECHECK, due_of, log, retried
+from ._state import OWN_TIMEOUT, own_idle, snapshot, snapshots, status_of
 from ._wire import IF_EXISTS, SORTED, Fields, Json, id_of, new_id, pick, plain, seconds_of, selection
 
 UPDATE: Fields = {"metadata": dict, "ttl": dict}
 CREATE: Fields = {**UPDATE, "thread_id": str, "if_exists": IF_EXISTS}
 COUNT: Fields = {"metadata": dict, "status": {"idle", "busy", "interrupted", "error"}}
-SEARCH: Fields = {**COUNT, **SORTED, "ids": [str], "sort_by": {"thread_id", "status", "created_at", "updated_at"}}
+SEARCH: Fields = {
+    **COUNT,
+    **SORTED,
+    "ids": [str],
+    "sort_by": {"thread_id", "status", "created_at", "updated_at", "state_updated_at"},
+}
 PRUNE: Fields = {"thread_ids": [str], "strategy": STRATEGIES}
 SHOWN = ("thread_id", "created_at", "updated_at", "metadata", "status", "ttl", "values", "interrupts")
+ON_REQUEST = ("config", "state_updated_at")
 MAX_IDS = 1000
-RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
 
 
-async def _view(call: Call, thread: Json, *, is_listed: bool = False, is_readable: bool = False) -> Json:
-    """Return a thread as clients see it. Its state needs the right to read it, which ``is_readable`` confirms."""
-    names = selection(call.options, SHOWN)
-    thread = {**thread, "values": None, "interrupts": {}}
+async def _shows_state(call: Call, thread: Json, *, is_readable: bool = False) -> bool:
+    """Report whether a response contains a thread's state. That needs the right to read it, which ``is_readable`` confirms."""
+    is_selected = not {"values", "interrupts"}.isdisjoint(_selection(call))
     is_removed = "graph_id" in thread and thread["graph_id"] not in call.backend.project.graphs
-    if ("values" in names or "interrupts" in names) and not is_removed and (is_readable or await call.caller.may_read(thread)):
-        try:
-            state = await snapshot(call.backend, thread, call.caller)
-        except Exception as error:  # one thread whose graph factory fails must not hide the others
-            if not is_listed or isinstance(error, HawserError):
-                raise
-            log.exception("thread %s is listed without its values", thread["thread_id"])
-        else:
-            thread.update(values=state.values, interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts})
-    return pick(thread, names)
+    return is_selected and not is_removed and (is_readable or await call.caller.may_read(thread))
 
 
-def _due(thread: Json, now: float) -> float:
-    if thread.get("is_deleted"):
-        return now + RECHECK
-    return now + 60 * thread["ttl"]["ttl"] if thread["ttl"] else 0
+def _selection(call: Call) -> Sequence[str]:
+    return selection(call.options, (*SHOWN, *ON_REQUEST)) if call.options.get("select") else SHOWN
+
+
+async def _view(call: Call, thread: Json, *, is_readable: bool = False) -> Json:
+    """Return a thread as clients see it."""
+    shows_state = await _shows_state(call, thread, is_readable=is_readable)
+    return await _view_with(call, thread, await snapshot(call.backend, thread, call.caller) if shows_state else None)
+
+
+async def _view_with(call: Call, thread: Json, state: StateSnapshot | Exception | None) -> Json:
+    """Return a thread with the state that was read for it."""
+    names = _selection(call)
+    shown = {"state_updated_at": thread["updated_at"], **thread, "values": None, "interrupts": {}}
+    if isinstance(state, HawserError):
+        raise state
+    if isinstance(state, Exception):  # one thread whose graph factory fails must not hide the others
+        log.error("thread %s is listed without its values", thread["thread_id"], exc_info=state)
+    elif state:
+        shown.update(values=state.values, interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts})
+        if _restored.contradicts(thread, state):
+            await _restored.reconcile(call.backend, thread["thread_id"], call.caller)
+            shown |= pick((await call.records.find("threads", thread["thread_id"]))[1], ["status"])
+    if "config" in names and not await call.caller.may_read(thread):
+        shown["config"] = {}
+    return pick(shown, names)
 
 
 def _ids(texts: list[str], name: str) -> list[str]:
@@ -58,8 +79,13 @@ def _ids(texts: list[str], name: str) -> list[str]:
     return list(dict.fromkeys(id_of(text, name) for text in texts))
 
 
-async def add(backend: Backend, caller: Caller, options: Json, **fields: object) -> Json:
-    """Authorize and create a thread. With ``if_exists="do_nothing"``, the caller must authorize access to the result."""
+async def add(
+    backend: Backend, caller: Caller, options: Json, sources: dict[AsyncAgent, Json] | None = None, /, **fields: object
+) -> Json:
+    """Authorize and create a thread. With ``if_exists="do_nothing"``, the caller must authorize access to the result.
+
+    The thread is created only if the loaded records in ``sources`` have neither changed nor been erased.
+    """
     thread_id, records = id_of(options.get("thread_id") or new_id(), "thread_id"), backend.records
     value = {"metadata": {}, "if_exists": "raise", **options, "thread_id": thread_id}
     allowed = await caller.authorize("threads.create", value)
@@ -82,7 +108,7 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
                 async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
                     await asyncio.to_thread(backend.saver.adopt, own.sync)
             with contextlib.suppress(Conflict):
-                await _save_new(backend, thread)
+                await _save_new(backend, thread, sources or {})
                 return {**thread, "is_new": True}
     _, existing = await records.find("threads", thread_id)
     if options.get("if_exists") != "do_nothing" or not _records.matches(existing, allowed, {}):
@@ -90,17 +116,17 @@ async def add(backend: Backend, caller: Caller, options: Json, **fields: object)
     return existing
 
 
-async def _save_new(backend: Backend, thread: Json) -> None:
+async def _save_new(backend: Backend, thread: Json, sources: dict[AsyncAgent, Json]) -> None:
     """Create a thread's record together with its served agent. Raise Conflict if the thread exists."""
     records = backend.records
     agent, work = records.agent("threads", thread["thread_id"]), records.agent("work", thread["thread_id"])
     try:
-        await records.save(agent, thread, {work: {}}, due=_due(thread, records.now()))
+        await records.save(agent, thread, {work: {}, **sources}, due=due_of(thread, records.now()))
     except Fenced:  # an agent stays fenced after its deletion
         if (await records.find("threads", thread["thread_id"]))[1]:
             raise Conflict("the thread exists") from None
         async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
-            await records.save(agent, thread, {own: {}}, due=_due(thread, records.now()))
+            await records.save(agent, thread, {own: {}, **sources}, due=due_of(thread, records.now()))
 
 
 async def create(call: Call) -> Json:
@@ -113,7 +139,10 @@ async def create(call: Call) -> Json:
 
 async def read(call: Call) -> Json:
     """Return a thread."""
-    return await _view(call, (await call.thread())[0], is_readable=True)
+    thread, allowed = await call.thread()
+    if await _restored.check(call.backend, thread["thread_id"], call.caller):
+        _, thread = await call.records.get("threads", thread["thread_id"], allowed)
+    return await _view(call, thread, is_readable=True)
 
 
 async def update(call: Call) -> Json | None:
@@ -127,7 +156,7 @@ async def update(call: Call) -> Json | None:
         if "ttl" in value:
             thread["ttl"] = checked_ttl(value["ttl"])
         allowed.check_write(thread)
-        await call.records.save(agent, thread, due=_due(thread, call.records.now()))
+        await call.records.save(agent, thread, due=due_of(thread, call.records.now()))
         return thread
 
     thread = await retried(change)
@@ -144,7 +173,9 @@ async def search(call: Call) -> list[Json]:
         found = iter(sorted(named, key=lambda thread: thread["updated_at"], reverse=True))
     else:
         found = await call.records.scan("threads", allowed, options)
-    return [await _view(call, thread, is_listed=True) for thread in await _records.page(found, options)]
+    page = await _records.page(found, options)
+    states = await snapshots(call.backend, [thread for thread in page if await _shows_state(call, thread)], call.caller)
+    return [await _view_with(call, thread, states.get(thread["thread_id"])) for thread in page]
 
 
 async def count(call: Call) -> int:
@@ -168,7 +199,7 @@ async def copy(call: Call) -> Json:
                 raise HTTPException(503, "the copy has timed out; repeat the request")
             await call.backend.saver.acopy_thread(source["thread_id"], target)
             own.check()
-            await call.records.save(agent, thread, due=_due(thread, call.records.now()))
+            await call.records.save(agent, thread, due=due_of(thread, call.records.now()))
     return await _view(call, thread)
 
 
@@ -223,17 +254,21 @@ async def _remove(backend: Backend, thread_id: str) -> None:
 async def sweep(backend: Backend, thread_id: str) -> float:
     """Apply a thread's time to live, or complete its deletion. Return the time of the next check, or 0 for none."""
     agent, thread = await backend.records.find("threads", thread_id)
+    if await _restored.check(backend, thread_id):
+        agent, thread = await backend.records.find("threads", thread_id)
     now = backend.records.now()
     if not thread.get("is_deleted"):
         if not thread.get("ttl"):
             return 0
-        if (expires := seconds_of(thread["updated_at"]) + 60 * float(thread["ttl"]["ttl"])) > now:
+        if (expires := due_of(thread, max(map(seconds_of, pick(thread, ("updated_at", "restored_at")).values())))) > now:
             return expires
         if thread["open"]:
-            return _due(thread, now)
+            return due_of(thread, now)
+        if await asyncio.to_thread(is_expiry_paused, backend.hawser.sync, agent.name):
+            return now
         if thread["ttl"]["strategy"] == "keep_latest":
             await _keep_latest(backend, thread_id, ANY)
-            return max(_due(thread, now), now + RECHECK)
+            return max(due_of(thread, now), now + RECHECK)
         await backend.records.save(agent, {**thread, "is_deleted": True})
     await _remove(backend, thread_id)
     return 0

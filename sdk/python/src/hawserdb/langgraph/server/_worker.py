@@ -15,7 +15,7 @@ import functools
 
 from ...aio import AsyncAgent, AsyncOwned, AsyncServeTurn
 from ...errors import OwnershipLost
-from . import _runs
+from . import _restored, _runs
 from ._auth import Caller
 from ._backend import Backend
 from ._crashes import MAX_CRASHES, Excuses, count_crashes, count_failure, crash_message
@@ -74,11 +74,17 @@ class Attempt:
 
         A run's last attempt holds ``last_attempt``, so that a run that kills its process does not fail the runs beside it.
         """
-        await self._turn.receive()
+        if (message := await self._turn.receive()) and _restored.is_notice(message.payload):
+            await _restored.reconcile(self._backend, self._thread_id, was_restored=True)
         await self._load()
         entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, self._delay(entry)), default=None)
         if entry and not self._delay(entry) and not self._backend.draining.is_set():
-            self._run_agent, self._run = await self._records.get("runs", f"{self._thread_id}/{entry['run_id']}")
+            self._run_agent, self._run = await self._records.find("runs", self._thread_id, entry["run_id"])
+            if "request" not in self._run:  # an operator has restored the thread without this run
+                self._turn.check()
+                await _restored.reconcile(self._backend, self._thread_id, was_restored=True)
+                self._turn.sleep_for(0)
+                return
             self._caller = Caller.of(self._backend.project.auth, self._run)
             is_last = await self._is_last(entry)
             if (is_last and last_attempt.locked()) or not self._backend.may_execute(self._thread_id):
@@ -103,6 +109,11 @@ class Attempt:
     async def _load(self) -> None:
         self._agent, thread = await self._records.find("threads", self._thread_id)
         self._thread = thread if thread and not thread.get("is_deleted") else {"open": []}
+
+    async def _reload(self) -> None:
+        """Load the thread again, and let the next save of the run replace a version that an operator has restored."""
+        await self._load()
+        self._run_agent, _ = await self._records.find("runs", self._thread_id, self._run["run_id"])
 
     async def _is_last(self, entry: Json) -> bool:
         """Report whether a crash of the next attempt would fail the run."""
@@ -135,6 +146,8 @@ class Attempt:
             self._continues = run_id == run["run_id"]
         else:
             entry.update(first_attempt=thread["attempt"], version=self._agent.head + 1)
+            if "restored_at" in thread:  # the checkpoints can be newer than the record
+                self._continues = (await asyncio.to_thread(self._backend.saver.position, self._thread_id))[0] == run["run_id"]
         entry["attempt"] = thread["attempt"]
         if "cancel" not in entry:
             thread.update(pick(run, ("graph_id", "assistant_id")))
@@ -150,7 +163,7 @@ class Attempt:
         async with events.sending():
             await events.add(Part(START, {**start, "answers": [key for key in entry["answers"] if key != BREAKPOINT]}))
             result = await self._call_graph(events)
-            if result and (outcome := await retried(lambda: self._end(result), self._load)):
+            if result and (outcome := await retried(lambda: self._end(result), self._reload)):
                 await events.add(Part(END, outcome))
 
     async def _call_graph(self, events: EventWriter) -> Result | None:
@@ -196,8 +209,8 @@ class Attempt:
             await self._load()
 
     async def _end(self, result: Result) -> Json | None:
-        """Save and return the run's outcome, unless its thread is deleted."""
-        if not (entry := self._entry):
+        """Save and return the run's outcome, unless its thread is deleted, or was restored to a time before the run began."""
+        if "attempt" not in (entry := self._entry):
             return None
         self._check()
         if entry.get("cancel") == "rollback":
