@@ -20,6 +20,7 @@ from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 
 from .._base.errors import HawserError, Invalid, NotFound, Unavailable
+from .._base.extra import extra
 from ._migrate import Report, copy_threads, verify_threads
 from .compat import postgres_cursor
 from .saver import HawserSaver
@@ -75,6 +76,8 @@ def add_server_flags(command: argparse.ArgumentParser) -> None:
 def serve(arguments: argparse.Namespace) -> int:
     """Serve until a signal arrives, and return the exit code."""
     try:
+        with extra("langgraph-server"):
+            import uvicorn as _  # noqa: F401  # only the command needs it
         from .server._command import listen
     except ImportError as error:
         raise HawserError(error.msg) from None

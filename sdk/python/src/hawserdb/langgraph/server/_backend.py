@@ -18,12 +18,13 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from ...aio import AsyncHawser
+from .._request import UNSTORED
 from ..compat import PRIVATE_PREFIX
 from ._auth import Caller, Filter
 from ._embedder import AsyncEmbedder
 from ._exits import catching_exits
 from ._factory import Factory, typed_context
-from ._headers import UNSTORED, with_headers
+from ._headers import with_headers
 from ._project import Project
 from ._records import Records
 from ._saver import ServerSaver, ServerStore, cluster_clock
@@ -114,7 +115,7 @@ class Backend:
 
     def providing_store(self, caller: Caller) -> contextlib.AbstractContextManager[None]:
         """Make ``get_store()`` return a caller's view of the store in a block."""
-        return ambient_store(self.store_for(caller))
+        return ambient_store(self.store_for(caller), {})
 
     @contextlib.asynccontextmanager
     async def graph(self, config: Json, caller: Caller, purpose: str, context: RunContext | None = None) -> AsyncIterator[Any]:
@@ -132,9 +133,9 @@ class Backend:
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(catching_exits())
             if isinstance(graph, Factory):
-                stack.enter_context(ambient_store(store))
                 runtime = server_runtime(purpose, user, store, context.typed(graph.context_schema) if context else None)
                 with _factory_config(config, context) as own:
+                    stack.enter_context(ambient_store(store, own))
                     graph = await graph.call(stack, own, runtime)
             yield copy_of(graph, checkpointer=self.saver, store=store)
 

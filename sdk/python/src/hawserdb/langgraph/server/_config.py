@@ -205,7 +205,7 @@ class _Parser:
         self, name: str, given: Json, fields: Fields, *, required: str = "", on_unknown: Callable[[str], None] | None = None
     ) -> Json:
         """Return the valid keys of a section that are not null. By default, an unknown key causes only a note."""
-        prefix, valid = name and name + ".", {}
+        prefix, valid = name and name + ".", Json()
         absent = [key for key in fields if key not in given and key not in (*BUILD, *INSTALL, *REFUSED)]
         for key, value in given.items():
             if key in fields:

@@ -5,12 +5,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib
 import importlib.util
 import os
 import pathlib
+import re
 import sys
 import traceback
+import types
+from collections.abc import Iterator
 from typing import Any
 
 import dotenv
@@ -24,6 +28,7 @@ OTHER_SERVERS = {  # the packages that work only inside another server
     "aegra_api": "Aegra",
 }
 PUBLIC_APIS = "use get_client() of langgraph_sdk, get_store() of langgraph.config, and request.user instead"
+OTHER_IMPORT = re.compile(rf"^\s*(?:from|import)\s+({'|'.join(OTHER_SERVERS)})\b", re.MULTILINE)
 
 
 def load_environment(config: Config) -> None:
@@ -64,6 +69,17 @@ def extend_path(config: Config) -> None:
 def _add_path(folder: pathlib.Path) -> None:
     if str(folder) not in sys.path:
         sys.path.insert(0, str(folder))
+
+
+def imports_of_other_servers(config: Config) -> Iterator[str]:
+    """Yield a note for each loaded module of the project that imports another server, also within a function."""
+    roots = tuple(f"{folder}{os.sep}" for folder in local_folders(config))
+    files = (vars(module).get("__file__") for module in list(sys.modules.values()) if type(module) is types.ModuleType)
+    for file in sorted({file for file in files if file and file.startswith(roots) and "site-packages" not in file}):
+        with contextlib.suppress(OSError):
+            if found := OTHER_IMPORT.search(pathlib.Path(file).read_text(errors="replace")):
+                server = OTHER_SERVERS[found[1]]
+                yield f"{file} imports {found[1]}; that code fails if it needs {server} to be running; {PUBLIC_APIS}"
 
 
 class Importer:

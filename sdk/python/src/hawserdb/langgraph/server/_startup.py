@@ -11,7 +11,7 @@ import sys
 from typing import Any
 
 from ._config import AEGRA_FILE
-from ._imports import OTHER_SERVERS, PUBLIC_APIS
+from ._imports import imports_of_other_servers
 from ._project import Project
 from ._records import Records, log
 from ._state import OWN_TIMEOUT
@@ -47,14 +47,11 @@ def check_environment() -> None:
 
 def log_notes(project: Project) -> None:
     """Log the settings that have no effect, or that protect less than they seem to. Values are never logged."""
-    for note in project.notes:
+    for note in (*project.notes, *imports_of_other_servers(project.config)):
         log.warning("%s", note)
     for name, advice in NO_EFFECT.items():
         if os.environ.get(name):
             log.warning("%s has no effect on Hawser's server: %s", name, advice)
-    for package, server in OTHER_SERVERS.items():
-        if package in sys.modules:
-            log.warning("the project imports %s, but %s and its database are not running; %s", package, server, PUBLIC_APIS)
     if project.auth and not has_handlers(project.auth):
         log.warning("all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one")
     if (project.folder / AEGRA_FILE).exists() or project.config.is_for_aegra or "aegra_api" in sys.modules:

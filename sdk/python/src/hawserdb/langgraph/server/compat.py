@@ -98,23 +98,28 @@ def server_runtime(purpose: Any, user: Any, store: BaseStore, context: Any) -> o
     return _ReadRuntime(access_context=purpose, user=user, store=store)
 
 
-class _StoreConfig(dict[str, Any]):
-    """A config from which only ``get_store()`` reads. It has no items, so a graph inherits nothing, and keeps its own store."""
+class _AmbientConfig(dict[str, Any]):
+    """A config that answers lookups but lists no items. A graph therefore inherits nothing from it, and keeps its own store."""
 
-    def __init__(self, store: BaseStore) -> None:
-        self._configurable = {RUNTIME: Runtime[None](store=store)}
+    def __init__(self, entries: Mapping[str, Any]) -> None:
+        self._entries = entries
 
     def __bool__(self) -> bool:
         return True
 
     def __missing__(self, key: str) -> object:
-        return {"configurable": self._configurable}[key]
+        return self._entries[key]
+
+    def get(self, key: str, default: Any = None, /) -> Any:
+        """Return an entry, or ``default``."""
+        return self._entries.get(key, default)
 
 
 @contextlib.contextmanager
-def ambient_store(store: BaseStore) -> Iterator[None]:
-    """Make LangGraph's ``get_store()`` return a store in a block, outside of any node."""
-    config: Any = _StoreConfig(store)
+def ambient_store(store: BaseStore, given: Mapping[str, Any]) -> Iterator[None]:
+    """Make LangGraph's ``get_store()`` return a store in a block outside of any node, and ``get_config()`` a config."""
+    configurable = {**given.get("configurable", {}), RUNTIME: Runtime(store=store)}
+    config: Any = _AmbientConfig({**given, "configurable": configurable})
     token = var_child_runnable_config.set(config)
     try:
         yield
