@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import json
+import re
 import uuid
 
 import pytest
@@ -371,9 +372,9 @@ def test_sync_nodes_of_many_runs_execute_concurrently(sdk):
 
 
 def test_a_full_stream_fails_no_run(server, sdk, thread):
-    *_, last = sdk.runs.stream(thread, "flood", input=say("a"), stream_mode=["custom", "values"])
-    assert "streams no further events" in server.log.read_text()
-    assert texts(last.data) == turns("a")
+    *_, gap, last = sdk.runs.stream(thread, "flood", input=say("a"), stream_mode=["custom", "values"])
+    assert re.search("streams no further events|continues without streaming", server.log.read_text())
+    assert (gap.event, texts(last.data)) == ("gap", turns("a"))
     assert texts(sdk.runs.wait(thread, "chat", input=say("b"))) == turns("a", "b")
 
 

@@ -36,11 +36,13 @@ ROWS = {
         **{f"GET {T}{end}": {} for end in ("", "/stream", "/runs", "/state", "/state/{checkpoint_id}", "/history")},
         **{f"GET {R}{end}": {} for end in ("", "/join", "/stream")},
         **{f"POST {T}/{end}": {} for end in ("copy", "history", "state/checkpoint")},
+        "GET /runs/{stateless_id}/stream": {},
         f"POST {T}/stream/events": {"channels": ["values"]},
     },
     "threads.search": {"POST /threads/search": {}, "POST /threads/count": {}},
     "threads.update": {
         f"PATCH {T}": {},
+        f"PATCH {T}/state": {},
         f"POST {T}/state": {"values": {"tone": "dry"}},
         f"POST {R}/cancel": {},
         "POST /runs/cancel?thread_id={thread_id}": {"status": "all"},
@@ -88,7 +90,7 @@ def ada(server):
 
 @pytest.fixture(scope="module")
 def shared_ids(ada):
-    return create_records(ada)
+    return {**create_records(ada), "stateless_id": ada.runs.create(None, **RUN)["run_id"]}
 
 
 def create_records(ada):
@@ -105,7 +107,7 @@ def create_records(ada):
 
 
 def test_every_route_has_a_row(server):
-    expected = {route.partition("?")[0]: permission for route, (permission, _) in CASES.items()}
+    expected = {route.partition("?")[0].replace("stateless_id", "run_id"): permission for route, (permission, _) in CASES.items()}
     assert {f"{row.method} {row.path}": row.permission for row in ROUTES} == expected
     served = subprocess.check_output([sys.executable, "-c", LIST_ROUTES], cwd=server.deployment.folder, env=server.deployment.env)
     assert set(served.decode().splitlines()) == {"GET /ok", *expected}

@@ -25,6 +25,7 @@ from ._wire import Json, encode
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
 UNTRACKED = "untracked"  # the mode of the final values that checkpoints omit; only the result of a run shows them
+GAP = "gap"  # the mode of an event that a reader receives in place of lost events; it is never stored
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
@@ -53,6 +54,11 @@ class Event(NamedTuple):
     text: str
     namespace: Sequence[str] = ()
     node: str = ""
+
+
+def gap(run_id: str, seq: int) -> Event:
+    """Return the event that replaces lost events up to a seq. Only the run protocol has such an event."""
+    return Event(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
 
 
 def _common_ends(old: str, new: str) -> tuple[int, int]:
@@ -135,7 +141,7 @@ class EventWriter:
 
 
 class EventDecoder:
-    """Decodes consecutive chunks. It omits the unwanted modes, and the events whose base has expired."""
+    """Decodes consecutive chunks. It omits the unwanted modes, and yields a gap for an event whose base has expired."""
 
     def __init__(self, records: Records, thread_id: str, wants: Callable[[str], bool]) -> None:
         self._records, self._thread_id, self._wants = records, thread_id, wants
@@ -148,9 +154,12 @@ class EventDecoder:
             if mode not in (START, END) and not self._wants(mode):
                 continue
             cached, text = large.get(mode, (0, ""))
+            seq = chunk["attempt"] * SPAN + number
             if cached == number or (text := await self._text(mode, content)):
-                self._previous[mode], seq = text, chunk["attempt"] * SPAN + number
+                self._previous[mode] = text
                 yield Event(chunk["run"], chunk["protocol"], chunk["millis"], seq, mode, text, namespace, node)
+            else:
+                yield gap(chunk["run"], seq)
 
     async def _text(self, mode: str, content: Any) -> str:
         old = self._previous.pop(mode, "")

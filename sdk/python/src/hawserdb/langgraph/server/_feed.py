@@ -16,7 +16,7 @@ from starlette.exceptions import HTTPException
 from ...errors import HawserError
 from ._auth import Filter
 from ._backend import Call
-from ._events import END, END_NUMBER, SPAN, Event, EventDecoder
+from ._events import END, END_NUMBER, SPAN, Event, EventDecoder, gap
 from ._records import Records
 from ._state import snapshot
 from ._tasks import background
@@ -63,6 +63,7 @@ class Feed:
         self._only = ""  # the only run to follow
         self._current = ""  # the run whose end is outstanding
         self._seq = 0
+        self._attempt = 0  # the next attempt whose events must arrive, or 0 if it is unknown
         call.backend.await_thread(thread["thread_id"])
 
     def of_run(self, run: Json) -> AsyncGenerator[list[Event]]:
@@ -75,6 +76,7 @@ class Feed:
         thread = self._thread
         starts = [(SPAN * each.get("first_attempt", thread["attempt"] + 1), each) for each in (*thread["ended"], *thread["open"])]
         self._seq = max((seq for seq, _ in starts if seq <= since), default=0)
+        self._attempt = max(since // SPAN + bool(since % SPAN), 1)
         return self._follow(next((entry["position"] for seq, entry in starts if seq == self._seq), ""))
 
     async def _follow(self, position: str) -> AsyncGenerator[list[Event]]:
@@ -89,7 +91,7 @@ class Feed:
                     return
 
     async def _batches(self, chunk: Json) -> AsyncGenerator[list[Event]]:
-        batch, size = [], 0
+        batch, size = self._gap_before(chunk), 0
         async for event in self._decoder.decode(chunk):
             if event.seq > self._seq:
                 self._seq, self._current = event.seq, "" if event.mode == END else event.run_id
@@ -98,6 +100,14 @@ class Feed:
                     yield batch
                     batch, size = [], 0
         yield batch
+
+    def _gap_before(self, chunk: Json) -> list[Event]:
+        """Return a gap if the stream has lost earlier attempts, or the start of a chunk's attempt."""
+        attempt, number = chunk["attempt"], chunk["events"][0][0]
+        has_begun = self._seq // SPAN == attempt and self._seq % SPAN > 0
+        is_missing = (number > 1 and not has_begun) or 0 < self._attempt < attempt
+        self._attempt = max(self._attempt, attempt + 1)
+        return [gap(chunk["run"], attempt * SPAN + number - 1)] if is_missing else []
 
     def _ended_runs(self) -> list[str]:
         """Return the runs that have ended according to the thread's record, and whose last event has not arrived."""
@@ -118,11 +128,13 @@ class Feed:
         self._seq, self._current = max(outcome["attempt"], self._seq // SPAN, *listed) * SPAN + END_NUMBER, ""
         millis = int(1000 * seconds_of((run or self._thread)["updated_at"]))
         end = Event(run_id, run.get("protocol", "run"), millis, self._seq, END, encode(outcome).decode())
+        self._attempt = max(self._attempt, self._seq // SPAN + 1)
+        lost = [gap(run_id, end.seq - 2)] if outcome["attempt"] else []
         if not self._wants("values"):
-            return [end]
+            return [*lost, end]
         values = with_interrupts(await final_values(self._call, self._thread, outcome), outcome)
         await self._call.records.get("threads", self._thread["thread_id"], self._allowed)  # the id may have a new owner
-        return [end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()), end]
+        return [*lost, end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()), end]
 
     async def _chunks(self, position: str) -> AsyncGenerator[Json | None]:
         """Yield the stream's chunks, and None whenever no events of ended runs are to be expected."""

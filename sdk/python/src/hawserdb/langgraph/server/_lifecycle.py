@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from starlette.exceptions import HTTPException
 
@@ -14,6 +15,12 @@ from ._wire import Json, listed
 
 LIFECYCLE = "lifecycle"
 ALTERED = {"messages", "messages-tuple", "events"}  # the root graph's events in these modes change if subgraphs are streamed
+
+
+class _Task(NamedTuple):
+    id: str
+    name: str
+    tool_call_id: str | None
 
 
 def check_lifecycle(options: Json) -> None:
@@ -42,23 +49,28 @@ class Lifecycle:
     """Tracks the subgraphs of one attempt. A subgraph starts with its first task, and ends with the task that has called it."""
 
     def __init__(self) -> None:
-        self._tool_calls: dict[str, str] = {}  # by the id of the running task
-        self._open: dict[tuple[str, ...], str] = {}  # the id of the calling task, by namespace
+        self._running: dict[str, _Task] = {}  # by id
+        self._open: dict[tuple[str, ...], _Task] = {}  # the calling task of each subgraph, by namespace
 
     def on_task(self, namespace: Sequence[str], task: Json) -> Iterator[Part]:
         """Yield the events that follow from the start or the result of a task."""
+        namespace = tuple(namespace)
         if "result" in task:
-            for ended in [each for each, task_id in self._open.items() if task_id == task["id"]]:
+            self._running.pop(task["id"], None)
+            for ended in [each for each, caller in self._open.items() if caller.id == task["id"]]:
                 yield self._event(ended, _ending(task))
                 del self._open[ended]
-            self._tool_calls.pop(task["id"], None)
             return
-        if call_id := _tool_call_id(task.get("input")):
-            self._tool_calls[task["id"]] = call_id
-        task_ids = [segment.partition(":")[2] for segment in namespace if ":" in segment]  # a repeated call adds a number
-        if task_ids and (started := tuple(namespace)) not in self._open:
-            self._open[started] = task_ids[-1]
-            yield self._event(started, {"event": "started"})
+        if namespace and namespace not in self._open and (caller := self._caller_of(namespace)):
+            self._open[namespace] = caller
+            yield self._event(namespace, {"event": "started"})
+        self._running[task["id"]] = _Task(task["id"], task["name"], _tool_call_id(task.get("input")))
+
+    def _caller_of(self, namespace: tuple[str, ...]) -> _Task | None:
+        """Return the task that has called a subgraph. With ``checkpointer=True``, the namespace has only that task's name."""
+        segment = next((each for each in reversed(namespace) if not each.isdecimal()), "")  # a repeated call adds a number
+        name, _, task_id = segment.partition(":")
+        return self._running.get(task_id) or next((task for task in reversed(self._running.values()) if task.name == name), None)
 
     def on_failure(self, error: Exception) -> Iterator[Part]:
         """Yield the ends of the subgraphs that the failure of the run has stopped."""
@@ -66,5 +78,5 @@ class Lifecycle:
             yield self._event(namespace, _ending({"error": error}))
 
     def _event(self, namespace: tuple[str, ...], data: Json) -> Part:
-        call_id = self._tool_calls.get(self._open[namespace])
+        call_id = self._open[namespace].tool_call_id
         return Part(LIFECYCLE, {**data, "namespace": namespace, **({"tool_call_id": call_id} if call_id else {})}, namespace)

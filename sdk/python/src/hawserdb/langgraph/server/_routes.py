@@ -29,6 +29,13 @@ class Row(NamedTuple):
     fields: Fields = types.MappingProxyType({})
     required: tuple[str, ...] = ()
 
+    @property
+    def group(self) -> str:
+        """The name with which a key ``http.disable_NAME`` removes the route."""
+        if "/runs" in self.path or self.permission == "threads.create_run":
+            return "runs"
+        return "meta" if self.permission == ANY_USER else self.permission.partition(".")[0]
+
 
 async def _info(_: Call) -> Json:
     flags = {"assistants": True, "crons": True, "langsmith": False}
@@ -52,6 +59,7 @@ ROUTES = (
     Row("POST", "/runs/stream", "threads.create_run", _run_protocol.stream, _run_protocol.ATTACHED),
     Row("POST", "/runs/wait", "threads.create_run", _run_protocol.wait, _run_protocol.ATTACHED),
     Row("POST", "/runs", "threads.create_run", _run_protocol.create, _admission.CREATE),
+    Row("GET", "/runs/{run_id}/stream", "threads.read", _run_protocol.join_stateless, _run_protocol.JOIN_STREAM),
     Row("POST", "/runs/batch", "threads.create_run", _run_protocol.create_batch, {"items": [dict]}, ("items",)),
     Row("POST", "/runs/cancel", "threads.update", _runs.cancel_many, _runs.CANCEL_MANY),
     Row("POST", "/threads", "threads.create", _threads.create, _threads.CREATE),
@@ -66,6 +74,7 @@ ROUTES = (
     Row("GET", THREAD + "/state/{checkpoint_id}", "threads.read", _state.read, _state.READ),
     Row("POST", THREAD + "/state/checkpoint", "threads.read", _state.read, _state.READ),
     Row("POST", THREAD + "/state", "threads.update", _state.update, _state.UPDATE),
+    Row("PATCH", THREAD + "/state", "threads.update", _threads.update, {"metadata": dict}),
     Row("GET", THREAD + "/history", "threads.read", _state.history, _state.HISTORY),
     Row("POST", THREAD + "/history", "threads.read", _state.history, _state.HISTORY),
     Row("POST", "/assistants", "assistants.create", _assistants.create, _assistants.CREATE, ("graph_id",)),

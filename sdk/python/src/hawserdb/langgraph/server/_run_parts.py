@@ -10,12 +10,16 @@ from collections.abc import AsyncGenerator, Iterator
 from typing import Any
 
 from langchain_core.messages import BaseMessageChunk, message_chunk_to_message
+from langgraph.errors import GraphBubbleUp, ParentCommand
+from langgraph.types import Command
 
 from ._events import Part
+from ._lifecycle import LIFECYCLE, Lifecycle
 from ._state import checkpoint_of
 from ._wire import Json
 
 PAUSED = Part("paused", None)  # reports to the worker that the graph may have paused, and is not stored
+COMMAND = "command"  # the mode in which RemoteGraph receives a command for its own graph
 TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients expect
     "tool-started": ("input", "on_tool_start", "input"),
     "tool-output-delta": ("delta", "on_tool_event", "data"),
@@ -26,16 +30,45 @@ TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients 
 
 async def run_parts(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
     """Yield the events in the requested modes."""
+    parts = _with_lifecycle if LIFECYCLE in modes else _native_parts
+    try:
+        async with contextlib.aclosing(parts(graph, arguments, modes, subgraphs)) as items:
+            async for part in items:
+                yield part
+    except ParentCommand as error:  # the run still fails, because other clients have no parent graph
+        yield Part(COMMAND, {"graph": Command.PARENT, "update": error.args[0].update, "goto": error.args[0].goto})
+        raise
+
+
+async def _with_lifecycle(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
+    lifecycle = Lifecycle()
+    try:
+        async with contextlib.aclosing(_native_parts(graph, arguments, modes - {LIFECYCLE} | {"tasks"}, True)) as parts:
+            async for part in parts:
+                for derived in lifecycle.on_task(part.namespace, part.data) if part.mode == "tasks" else ():
+                    yield derived
+                if (subgraphs or not part.namespace) and (part.mode != "tasks" or "tasks" in modes):
+                    yield part
+    except GraphBubbleUp:  # a drain or a command is no failure
+        raise
+    except Exception as error:
+        for derived in lifecycle.on_failure(error):
+            yield derived
+        raise
+
+
+async def _native_parts(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
     native = {mode.removesuffix("-tuple") for mode in modes - {"events"}} | {"updates"}
     call, converter = graph.astream_events if "events" in modes else graph.astream, _Converter(modes)
     async with contextlib.aclosing(call(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)) as items:
         async for item in items:
-            if "events" in modes:
+            if "events" in modes and (item["event"] != "on_chain_stream" or item["parent_ids"]):
                 yield Part("events", item)
-                if item["event"] != "on_chain_stream" or item["parent_ids"]:
-                    continue
-                item = item["data"]["chunk"]
-            namespace, mode, data = item if subgraphs else ((), item[0], item[1])
+                continue
+            *prefix, mode, data = item["data"]["chunk"] if "events" in modes else item
+            namespace, data = prefix[0] if subgraphs else (), _without_configs(mode, data)
+            if "events" in modes:
+                yield Part("events", {**item, "data": {"chunk": (*prefix, mode, data)}})
             if mode == "updates" and "__interrupt__" in data:
                 yield PAUSED
             for name, value in converter.convert(mode, data):
@@ -59,10 +92,6 @@ class _Converter:
             (source, event, target), key = TOOL_EVENTS[data["event"]], data["tool_call_id"]
             name = self._tools.setdefault(key, data.get("tool_name", ""))
             yield mode, {"event": event, "toolCallId": key, "name": name, target: data.get(source)}
-        elif mode == "checkpoints":
-            yield mode, _checkpoint(data)
-        elif mode == "debug" and data["type"] == "checkpoint":
-            yield mode, {**data, "payload": _checkpoint(data["payload"])}
         else:
             yield mode, data
 
@@ -75,6 +104,12 @@ class _Converter:
             yield "messages/partial", [message_chunk_to_message(whole)]
         else:
             yield "messages/complete", [message]
+
+
+def _without_configs(mode: str, data: Any) -> Any:
+    if mode == "debug" and data["type"] == "checkpoint":
+        return {**data, "payload": _checkpoint(data["payload"])}
+    return _checkpoint(data) if mode == "checkpoints" else data
 
 
 def _checkpoint(data: Json) -> Json:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import json
+import re
 from collections.abc import AsyncGenerator
 
 from starlette.exceptions import HTTPException
@@ -16,17 +17,19 @@ from starlette.responses import Response
 from . import _runs, _state
 from ._admission import CREATE, MODES, Admission, Admitted
 from ._backend import Call
-from ._events import END, START, UNTRACKED, Event
+from ._events import END, GAP, START, UNTRACKED, Event, gap
 from ._feed import Feed, final_values, open_seq, with_interrupts
 from ._response import JSON, SSE, OpenResponse, frame, json_response
-from ._wire import Fields, Json, checked, encode, listed
+from ._run_parts import COMMAND
+from ._wire import Fields, Json, checked, encode, id_of, listed
 
 ATTACHED: Fields = {**CREATE, "on_disconnect": {"cancel", "continue"}}
 JOIN: Fields = {"cancel_on_disconnect": bool}
 # The React hook sends checkpoint_id as a hint that earlier events are needless. The protocol permits a complete replay.
 JOIN_STREAM: Fields = {**JOIN, "stream_mode": [MODES], "checkpoint_id": str}
-JOIN_THREAD: Fields = {"stream_mode": [{"run_modes", "lifecycle", "state_update"}]}
-CANCEL: Fields = {**_runs.ACTION, "wait": bool}
+JOIN_THREAD: Fields = {name: [{"run_modes", "lifecycle", "state_update"}] for name in ("stream_mode", "stream_modes")}
+CANCEL: Fields = {**_runs.ACTION, "wait": bool, "reason": {"taken"}}
+BATCHED: Fields = {**CREATE, "thread_id": str, "on_disconnect": {"continue"}}
 MAX_BATCH = 100  # runs
 
 
@@ -78,14 +81,39 @@ def _frame(event: Event) -> str:
     return frame("|".join((event.mode.removesuffix("-tuple"), *event.namespace)), event.text, event.seq)
 
 
+class _Framer:
+    """Converts the events after a seq to frames, with one ``gap`` for each series of lost events."""
+
+    def __init__(self, since: int, *, reports_takeovers: bool) -> None:
+        self._since, self._reports_takeovers = since, reports_takeovers
+        self._is_in_gap = False
+
+    def text_of(self, event: Event) -> str:
+        """Return the frame of an event, which can be empty."""
+        if event.seq <= self._since:
+            return ""
+        if event.mode == START and self._reports_takeovers and json.loads(event.text)["attempt"] > 1:
+            event = gap(event.run_id, event.seq)  # a killed worker loses its last batch, whose steps may be saved
+        if event.mode == GAP:
+            was_in_gap, self._is_in_gap = self._is_in_gap, True
+            return "" if was_in_gap else frame(GAP, event.text, event.seq)
+        self._is_in_gap = False
+        return _frame(event)
+
+
 async def _run_frames(call: Call, found: Admitted, since: int) -> AsyncGenerator[str]:
+    stored = set(_runs.modes_of(found.run) or MODES)
+    modes = set(listed(call.options.get("stream_mode") or list(stored)))
     if not since:
         yield frame("metadata", json.dumps({"run_id": found.run["run_id"], "thread_id": found.run["thread_id"], "attempt": 1}), 1)
-    modes = listed(call.options.get("stream_mode") or list(MODES))
-    feed = Feed(call, found.thread, found.allowed, lambda mode: mode.partition("/")[0] in modes)
+        if not modes <= stored:
+            yield frame(GAP, gap(found.run["run_id"], 1).text, 1)
+    framer = _Framer(since, reports_takeovers=modes != {"values"})  # each "values" event replaces all earlier ones
+    wanted = {COMMAND, *(modes if call.options.get("stream_mode") else MODES)}
+    feed = Feed(call, found.thread, found.allowed, lambda mode: mode.partition("/")[0] in wanted)
     async with contextlib.aclosing(feed.of_run(found.run)) as batches:
         async for batch in batches:
-            yield "".join(_frame(event) for event in batch if event.seq > since)
+            yield "".join(map(framer.text_of, batch))
 
 
 async def _result(call: Call, found: Admitted, *, with_values: bool = True) -> AsyncGenerator[str]:
@@ -111,11 +139,18 @@ async def create(call: Call) -> Response:
     return json_response(_runs.view(found.run, found.thread), {"Content-Location": _path(found.run)})
 
 
+def _batched(call: Call, given: Json) -> Admission:
+    """Check one run of a batch. JavaScript's client leaves the names of these options in camel case."""
+    options = checked({re.sub("[A-Z]", lambda upper: "_" + upper[0].lower(), name): given[name] for name in given}, BATCHED)
+    thread_id = id_of(options.pop("thread_id"), "thread_id") if "thread_id" in options else None
+    return Admission(call.backend, call.caller, thread_id, options)
+
+
 async def create_batch(call: Call) -> list[Json]:
     """Start several runs, in order. If one is refused, the earlier runs continue."""
     if len(requests := call.options["items"]) > MAX_BATCH:
         raise HTTPException(422, f"a batch may have at most {MAX_BATCH} runs")
-    admissions = [Admission(call.backend, call.caller, None, checked(options, CREATE)) for options in requests]
+    admissions = [_batched(call, given) for given in requests]
     return [_runs.view(found.run, found.thread) for found in [await admission.admit() for admission in admissions]]
 
 
@@ -134,7 +169,23 @@ async def wait(call: Call) -> Response:
 async def join_stream(call: Call) -> Response:
     """Stream the events of a run, from its start or after ``Last-Event-ID``."""
     found = await _join(call)
+    wanted, stored = call.options.get("stream_mode"), _runs.modes_of(found.run)
+    if wanted and stored and set(wanted).isdisjoint(stored):
+        raise HTTPException(
+            422, f"the run has only the stream_mode {', '.join(stored)}; pass {', '.join(wanted)} when you create the run"
+        )
     return _respond(call, found, SSE, _run_frames(call, found, _last_seq(call) or 0))
+
+
+async def join_stateless(call: Call) -> Response:
+    """Stream the events of a stateless run, whose thread has the run's id."""
+    call.request.path_params["thread_id"] = call.id("run_id")
+    try:
+        return await join_stream(call)
+    except HTTPException as error:
+        if error.status_code != 404:
+            raise
+        raise HTTPException(404, f"stateless run {call.id('run_id')} not found; for another run, pass its thread's id") from None
 
 
 async def join(call: Call) -> Response:
@@ -146,11 +197,11 @@ async def join(call: Call) -> Response:
 async def cancel(call: Call) -> Response | None:
     """Cancel a run, and optionally wait for its end."""
     action = call.options.get("action", "interrupt")
+    if (reason := call.options.get("reason")) and action == "rollback":
+        raise HTTPException(422, "reason needs the action interrupt")
     found = Admitted(*await _runs.load(call, action=action, metadata={}))
-    if (
-        not await _runs.cancel(call.records, call.id("thread_id"), call.id("run_id"), found.allowed, action)
-        and action == "rollback"
-    ):
+    was_open = await _runs.cancel(call.records, call.id("thread_id"), call.id("run_id"), found.allowed, action, reason)
+    if not was_open and action == "rollback":
         raise HTTPException(409, f"run {call.id('run_id')} has ended, so it cannot be rolled back")
     if call.options.get("wait"):
         _, found.thread = await call.records.get("threads", call.id("thread_id"), found.allowed)
@@ -162,11 +213,12 @@ async def cancel(call: Call) -> Response | None:
 async def join_thread(call: Call) -> Response:
     """Stream the events of a thread's open and future runs."""
     thread, allowed = await call.thread()
-    modes, last = call.options.get("stream_mode") or ["run_modes"], _last_seq(call)
+    modes, last = call.options.get("stream_mode") or call.options.get("stream_modes") or ["run_modes"], _last_seq(call)
     since = open_seq(thread) if last is None else last
+    framer = _Framer(since, reports_takeovers=True)
 
     async def frames_of(event: Event) -> list[tuple[int, str]]:
-        frames = [(event.seq, _frame(event))] if "run_modes" in modes else []
+        frames = [(event.seq, framer.text_of(event))] if "run_modes" in modes or event.mode == GAP else []
         if event.mode == END and "state_update" in modes and event.seq + 1 > since:
             _, current = await call.records.get("threads", thread["thread_id"], allowed)
             state = _state.view(await _state.snapshot(call.backend, current, call.caller))

@@ -17,12 +17,13 @@ from ._auth import Filter
 from ._backend import Call
 from ._feed import REMOVED
 from ._records import Records, matches, retried
-from ._wire import PAGE, Fields, Json, id_of, pick, selection
+from ._wire import PAGE, Fields, Json, id_of, listed, pick, selection
 
 LIST: Fields = {**PAGE, "status": {"pending", "running", "success", "error", "timeout", "interrupted"}, "select": [str]}
 ACTION: Fields = {"action": {"interrupt", "rollback"}}
 CANCEL_MANY: Fields = {**ACTION, "thread_id": str, "run_ids": [str], "status": {"pending", "running", "all"}}
-SHOWN = ("run_id", "thread_id", "assistant_id", "created_at", "updated_at", "status", "metadata", "multitask_strategy", "kwargs")
+STORED = ("run_id", "thread_id", "assistant_id", "created_at", "updated_at", "metadata", "multitask_strategy")
+SHOWN = (*STORED, "status", "kwargs", "cancel_reason")
 
 
 def entry_of(thread: Json, run_id: str) -> Json:
@@ -39,7 +40,14 @@ def view(run: Json, thread: Json) -> Json:
     if not run or run.get("is_deleted") or not ("outcome" in run or entry_of(thread, run["run_id"])):
         return {}
     status = run["status"] if "outcome" in run else _status(entry_of(thread, run["run_id"]))
-    return pick({**run, "status": status, "kwargs": pick(run.get("request", {}), ["input"])}, SHOWN)
+    return pick({"cancel_reason": None, **run, "status": status, "kwargs": pick(run.get("request", {}), ["input"])}, SHOWN)
+
+
+def modes_of(run: Json) -> list[str] | None:
+    """Return the modes in which the run protocol can stream a run, or None if release 0.4.0 has ended the run."""
+    if run["protocol"] != "run":
+        return ["values"]
+    return listed(run["request"].get("stream_mode") or "values") if "request" in run else run.get("modes")
 
 
 async def load(call: Call, **value: object) -> tuple[Json, Json, Filter]:
@@ -86,7 +94,11 @@ async def end(records: Records, agent: AsyncAgent, thread: Json, run_agent: Asyn
     if thread["open"]:
         thread["status"] = "busy"
     ended = {name: value for name, value in run.items() if name not in ("request", "user")}
-    ended.update(status=outcome["status"], outcome=outcome, updated_at=records.timestamp())
+    ended.update(status=outcome["status"], outcome=outcome, updated_at=records.timestamp(), modes=modes_of(run))
+    if "cancel" in entry and outcome["status"] == "interrupted":
+        ended["cancel_reason"] = f"{entry.get('cancel_reason') or 'cancelled'}:{entry['cancel']}"
+    if "attempt" in entry:
+        thread["state_updated_at"] = ended["updated_at"]
     ended["is_deleted"] = entry.get("cancel") == "rollback"
     await records.save(agent, thread, {run_agent: ended})
     if ended["is_deleted"]:
@@ -94,14 +106,16 @@ async def end(records: Records, agent: AsyncAgent, thread: Json, run_agent: Asyn
             await run_agent.delete()
 
 
-async def cancel(records: Records, thread_id: str, run_id: str, allowed: Filter, action: str = "interrupt") -> bool:
+async def cancel(
+    records: Records, thread_id: str, run_id: str, allowed: Filter, action: str = "interrupt", reason: str | None = None
+) -> bool:
     """Ask the worker to cancel a run, and report whether the run was open. A run that waits behind another run ends at once."""
 
     async def change() -> bool:
         agent, thread = await records.get("threads", thread_id, allowed)
         if not (entry := entry_of(thread, run_id)) or entry.get("cancel") in (action, "rollback"):
             return bool(entry)
-        entry["cancel"] = action
+        entry.update(cancel=action, cancel_reason=reason)
         if not any("attempt" in other for other in thread["open"] if other is not entry):
             await records.save_and_wake(agent, thread)
         elif (found := await records.find("runs", thread_id, run_id))[1]:
