@@ -11,7 +11,7 @@ import contextlib
 import functools
 import os
 import pathlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import Any
 
 from starlette.applications import Starlette
@@ -19,21 +19,22 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Match, Route
-from starlette.types import Scope
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ...aio import AsyncHawser
 from ...errors import HawserError, Invalid
 from ._auth import SERVER
 from ._backend import Backend
-from ._dispatch import dispatch, dispatch_other, on_error
+from ._dispatch import HEALTH, dispatch, dispatch_other, on_error, route_path
 from ._exits import catch_exits_of_tasks
 from ._guard import Guard
-from ._local import LocalApp, acting_as
+from ._local import CALLER, LocalApp, acting_as
+from ._own_app import OwnMiddleware, replaces
 from ._project import Project
 from ._records import log
-from ._response import json_response
+from ._response import error_response, json_response
 from ._routes import ROUTES
-from ._startup import check_environment, log_notes, record_project
+from ._startup import log_notes, record_project
 from ._sweeper import sweep
 from ._tasks import background
 from ._worker import work
@@ -51,6 +52,29 @@ class _Route(Route):
         return (match, child) if match is Match.FULL else (Match.NONE, {})
 
 
+class _DisabledRoute(_Route):
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        """Match only the requests of the project's own clients."""
+        return super().matches(scope) if CALLER in scope else (Match.NONE, {})
+
+
+class _Prefix:
+    """Serves all routes below ``http.mount_prefix``. Health checks and the project's own clients can omit the prefix."""
+
+    def __init__(self, app: ASGIApp, prefix: str) -> None:
+        self._app, self._prefix = app, prefix
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Serve or refuse a request."""
+        app = self._app
+        if scope["type"] != "lifespan" and CALLER not in scope and route_path(scope) != HEALTH:
+            if f"{route_path(scope)}/".startswith(f"{self._prefix}/"):
+                scope["root_path"] = scope.get("root_path", "") + self._prefix
+            else:
+                app = error_response(HTTPException(404, f"all routes begin with http.mount_prefix, which is {self._prefix}"))
+        await app(scope, receive, send)
+
+
 def create_app(
     config: str | os.PathLike[str] = "langgraph.json",
     *,
@@ -59,6 +83,7 @@ def create_app(
     allow_origins: Sequence[str] = (),
     ttl: float = 3,
     run_timeout: float = 86400,
+    replace_storage: bool = False,
 ) -> Starlette:
     """Return the ASGI application that ``python -m hawserdb.langgraph serve`` runs. Create only one in a process.
 
@@ -71,6 +96,7 @@ def create_app(
         allow_origins: Further sites whose pages may call the server, such as ``https://chat.example.com``.
         ttl: The seconds after which a dead or paused process loses its runs.
         run_timeout: The max seconds for one attempt of a run.
+        replace_storage: Start although the project names its own checkpointer or store, whose data is then not visible.
 
     Returns:
         The application.
@@ -83,19 +109,32 @@ def create_app(
         raise Invalid("ttl and run_timeout must be above 0 seconds")
     connect_local_clients(local := LocalApp())
     allow_subgraphs_without_checkpoints()
-    project = Project(pathlib.Path(config))
-    check_environment()
+    project = Project(pathlib.Path(config), replace_storage=replace_storage)
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
     backend = Backend(project, AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"), ttl, run_timeout)
-    routes = [_Route(row.path, functools.partial(dispatch, backend, row), methods=[row.method]) for row in ROUTES]
     app = local.app = Starlette(
-        routes=[_Route("/ok", functools.partial(_health, backend)), *routes],
+        routes=[_Route(HEALTH, functools.partial(_health, backend)), *_routes(backend)],
         exception_handlers={HTTPException: on_error, HawserError: on_error},
-        lifespan=lambda _: _lifespan(backend, worker),
+        lifespan=lambda _: _lifespan(backend, local, worker),
     )
+    if project.app and project.app.user_middleware:
+        app.add_middleware(OwnMiddleware, backend, project.app)
+    if project.http.mount_prefix:
+        app.add_middleware(_Prefix, project.http.mount_prefix)
     app.add_middleware(Guard, project, allow_unauthenticated, allow_origins)
     app.router.default, app.state.backend = functools.partial(dispatch_other, backend), backend
     return app
+
+
+def _routes(backend: Backend) -> Iterator[Route]:
+    """Yield the server's routes, except those that ``http.app`` replaces."""
+    project = backend.project
+    for row in ROUTES:
+        if project.app and replaces(project.app, row.method, row.path):
+            log.warning("http.app replaces the route %s %s, so no authorization handler guards it", row.method, row.path)
+            continue
+        kind = _DisabledRoute if row.group in project.http.disabled else _Route
+        yield kind(row.path, functools.partial(dispatch, backend, row), methods=[row.method])
 
 
 async def _health(backend: Backend, _: Request) -> Response:
@@ -104,14 +143,15 @@ async def _health(backend: Backend, _: Request) -> Response:
 
 
 @contextlib.asynccontextmanager
-async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
+async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIterator[Any]:
     asyncio.get_running_loop().set_default_executor(concurrent.futures.ThreadPoolExecutor(THREADS))
     catch_exits_of_tasks(asyncio.get_running_loop())
     log_notes(backend.project)
     async with backend.hawser:
         await backend.records.set_retention()
         await record_project(backend.records, backend.project)
-        async with background(_run_until_drained(backend, worker)) as running, _project_lifespan(backend.project) as state:
+        async with background(_run_until_drained(backend, worker)) as running, _project_lifespan(backend) as state:
+            local.state = state or {}
             backend.started.set()
             backend.needs_worker.set()
             yield state
@@ -120,10 +160,11 @@ async def _lifespan(backend: Backend, worker: bool) -> AsyncIterator[Any]:
 
 
 @contextlib.asynccontextmanager
-async def _project_lifespan(project: Project) -> AsyncIterator[Any]:
+async def _project_lifespan(backend: Backend) -> AsyncIterator[Any]:
     """Run the lifespan of ``http.app``. Its clients act as the server, to which no handler applies."""
-    with acting_as(SERVER):
-        async with project.app.router.lifespan_context(project.app) if project.app else contextlib.nullcontext() as state:
+    app = backend.project.app
+    with acting_as(SERVER), backend.providing_store(SERVER):
+        async with app.router.lifespan_context(app) if app else contextlib.nullcontext() as state:
             yield state
 
 

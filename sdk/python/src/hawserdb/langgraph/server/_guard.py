@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import inspect
 import ipaddress
 import re
 from collections.abc import Sequence
@@ -32,13 +33,24 @@ def is_loopback(host: str) -> bool:
         return False
 
 
+def _own_cors(project: Project) -> Json:
+    """Return the options in ``http.cors``, or else those of a CORSMiddleware in ``http.app``."""
+    for kind, args, options in project.app.user_middleware if project.app and not project.cors else ():
+        if kind is CORSMiddleware:
+            given = inspect.signature(CORSMiddleware).bind_partial(None, *args, **options).arguments
+            return {name: value for name, value in given.items() if name != "app"}
+    return project.cors
+
+
 def _cors_options(project: Project, allow_origins: Sequence[str]) -> Json:
     """Return the project's CORS options, by default for local pages. Without auth, only a flag can allow unnamed sites."""
-    options = {"allow_methods": ["*"], "allow_headers": ["*"], **project.cors}
-    named = [origin for origin in project.cors.get("allow_origins", ()) if project.auth or origin != "*"]
+    own = _own_cors(project)
+    options = {"allow_methods": ["*"], "allow_headers": ["*"], **own}
+    origins = own.get("allow_origins", ())
+    named = [origin for origin in ([origins] if isinstance(origins, str) else origins) if project.auth or origin != "*"]
     options["allow_origins"] = [origin.removesuffix("/") for origin in (*named, *allow_origins)]
-    options["expose_headers"] = [*project.cors.get("expose_headers", ()), *EXPOSED]
-    return options if project.auth and project.cors else {**options, "allow_origin_regex": f"https?://{LOCAL_HOST}"}
+    options["expose_headers"] = [*own.get("expose_headers", ()), *EXPOSED]
+    return options if project.auth and own else {**options, "allow_origin_regex": f"https?://{LOCAL_HOST}"}
 
 
 def _check_size(size: int) -> None:
@@ -82,6 +94,6 @@ class Guard:
             is_foreign = not self._has_auth and headers.get("sec-fetch-site") == "cross-site"
         if is_foreign:
             raise HTTPException(403, "the request comes from a page of another site; allow that site with --allow-origin")
-        if scope["type"] == "websocket" or headers.get("upgrade", "").lower() == "websocket":
+        if scope["type"] == "http" and headers.get("upgrade", "").lower() == "websocket":  # the ASGI server has no WebSockets
             raise unsupported("the transport websocket")
         _check_size(int(headers.get("content-length", 0)))

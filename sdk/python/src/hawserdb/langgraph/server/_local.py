@@ -9,7 +9,8 @@ import asyncio
 import contextlib
 import contextvars
 import os
-from collections.abc import Callable, Iterator
+import types
+from collections.abc import Callable, Iterator, Mapping
 
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Receive, Scope, Send
@@ -25,7 +26,7 @@ _app_caller = contextvars.ContextVar[Caller | None]("app_caller", default=None)
 
 
 @contextlib.contextmanager
-def acting_as(caller: Caller) -> Iterator[None]:
+def acting_as(caller: Caller | None) -> Iterator[None]:
     """Set the caller for the code of ``http.app`` in a block, and for the tasks that the block starts."""
     token = _app_caller.set(caller)
     try:
@@ -44,10 +45,12 @@ class LocalApp:
     """Passes requests to ``app``, which is set after the project's modules have created their clients."""
 
     app: ASGIApp
+    state: Mapping[str, object] = types.MappingProxyType({})
+    """The values that the project's lifespan has yielded."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve a request in an empty context, because LangGraph would otherwise use the config of the calling node."""
         check_run.get()()
         caller = run_caller.get() or (None if _has_credentials(Headers(scope=scope)) else _app_caller.get())
-        serving = self.app({**scope, "root_path": "", CALLER: caller}, receive, send)
+        serving = self.app({**scope, "root_path": "", "state": dict(self.state), CALLER: caller}, receive, send)
         await contextvars.Context().run(asyncio.ensure_future, serving)
