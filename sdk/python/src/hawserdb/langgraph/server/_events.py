@@ -17,9 +17,9 @@ import json
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, NamedTuple
 
-from ...aio import AsyncServeTurn
+from ...aio import AsyncAgent, AsyncServeTurn
 from ...errors import HawserError, NotFound, VersionGone
-from ._records import LargeEvents, Records, log
+from ._records import LargeEvents, Records, log, retried
 from ._tasks import background, is_set_within
 from ._wire import Json, encode
 
@@ -76,6 +76,7 @@ class EventWriter:
         self._header = {"run": run["run_id"], "protocol": run["protocol"], "attempt": attempt}
         self._previous: dict[str, str] = {}
         self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
+        self._large_agents: dict[str, AsyncAgent] = {}  # by mode
         self._batch: list[object] = []
         self._number = self._size = 0
         self._has_failed = False
@@ -112,9 +113,16 @@ class EventWriter:
             await self._send()
 
     async def _save_large(self, mode: str, data: bytes) -> int:
+        async def change() -> int:
+            self._turn.check()
+            agent = self._large_agents.pop(mode, None) or await self._records.open_large(self._thread_id, self._header["run"], mode)
+            version = await agent.save(data)
+            self._large_agents[mode] = agent
+            return version.number
+
         self._turn.check()
         try:
-            return (await self._records.agent("large", self._thread_id, mode).save(data, overwrite=True)).number
+            return await retried(change)
         except HawserError as error:
             self._fail(error)
             return 0
