@@ -183,16 +183,17 @@ for (const [form, answerWith] of Object.entries(answers)) {
   });
 }
 
-/** Mounts useStream with the options of agent-chat-ui. The result always has the hook's newest value. */
+/** Page calls useStream with the options of agent-chat-ui, and puts its newest result into `tab`. */
+function Page({ tab, initialId }) {
+  const [threadId, onThreadId] = useState(initialId);
+  const stream = useStream({ apiUrl, assistantId: "chat", threadId, onThreadId, fetchStateHistory: true });
+  Object.assign(tab, { threadId, stream });
+  return null;
+}
+
 function openTab(context, initialId = null) {
   const tab = {};
-  function Page() {
-    const [threadId, onThreadId] = useState(initialId);
-    tab.threadId = threadId;
-    tab.stream = useStream({ apiUrl, assistantId: "chat", threadId, onThreadId, fetchStateHistory: true });
-    return null;
-  }
-  const root = create(createElement(Page));
+  const root = create(createElement(Page, { tab, initialId }));
   context.after(() => root.unmount());
   return tab;
 }
