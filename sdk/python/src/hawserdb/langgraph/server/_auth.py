@@ -19,7 +19,7 @@ from starlette.requests import Request
 
 from ..._base.signatures import signature_of
 from ...errors import Invalid
-from ._user import ChangedField, User, authenticated_user, permissions_of, stored_copy, user_for_handlers
+from ._user import ChangedField, User, authenticated_user, permissions_of, stored_copy, user_for_handlers, user_with_stand_ins
 from ._wire import Json, exact, is_equal, listed
 from .compat import authenticator_of, handler_of, resources_of
 
@@ -100,6 +100,11 @@ class Caller:
     def stored(self) -> Json:
         """Return the fields of a record from which :meth:`of` restores the caller."""
         return {"user": self.stored_user, "is_by_server": self.is_server}
+
+    @functools.cached_property
+    def with_stand_ins(self) -> Caller:
+        """This caller for a handler whose filter has no effect. The handler can read the text of a stored user's id objects."""
+        return replace(self, user=user_with_stand_ins(self.record)) if self.record else self
 
     async def ask(self, permission: str, value: Json) -> object:
         """Call the handler for "RESOURCE.ACTION", which may change ``value``, and return its result. Raise 403 for a denial."""

@@ -27,7 +27,8 @@ from ...aio import AsyncAgent, AsyncHawser
 from ...errors import Conflict, HawserError, NotFound, TooLarge
 from .._recovery import is_undeleted
 from ._auth import ANY, Filter
-from ._index import MAX_INDEXED, MAX_KEYS, metadata_tags, outdated_tags, queries_for, string_keys
+from ._index import MAX_KEYS, WIDE, is_partial, metadata_tags, only_strings, outdated_tags, queries_for, required_by
+from ._reindex import reindex
 from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp_of
 
 T = TypeVar("T")
@@ -232,9 +233,13 @@ class Records:
     async def scan(self, kind: str, allowed: Filter, options: Json) -> Iterator[Json]:
         """Return the allowed records with the ``metadata`` and ``status`` of a search, last updated first. The iterator blocks."""
         await self.learn(allowed)
+        required = required_by(allowed)
+        if required != only_strings(required):
+            listing = self.hawser.sync.agents(f"{PREFIX}/{kind}", tags=[LISTED + kind])
+            await reindex(self.agent("index", kind), listing, self._add_value_tags, self.now())
         status = [f"status:{options['status']}"] if "status" in options else []
-        queries = [[*tags, *status] for tags in queries_for(allowed.equal, options.get("metadata", {}), self._filter_keys)]
-        outdated = outdated_tags(allowed.equal, self._filter_keys) if queries and string_keys(allowed.equal) else []
+        queries = [[*tags, *status] for tags in queries_for(required, options.get("metadata", {}), self._filter_keys)]
+        outdated = [*outdated_tags(required, self._filter_keys), WIDE] if required else []
         found = self.tagged(kind, *queries or [status or [LISTED + kind]], outdated=outdated)
         return (record for record in found if matches(record, allowed, options))
 
@@ -254,10 +259,17 @@ class Records:
             if record := agent.load(default=None):
                 if kind == "threads" and record.get("is_deleted") and is_undeleted(info, agent.head):
                     record = _undeleted(record)
-                if is_outdated:
+                if is_outdated and info.version and set(info.version.tags) != set(self._tags(info.name, record)):
                     with contextlib.suppress(Conflict, NotFound):
                         agent.save(record, tags=self._tags(info.name, record), order=_order(record))
                 yield record
+
+    def _add_value_tags(self, name: str) -> None:
+        """Save a record of release 0.4.0 again if its metadata has values that are no strings. This blocks."""
+        agent: Any = self.hawser.sync.agent(name)
+        if (record := agent.load(default=None)) and record["metadata"] != only_strings(record["metadata"]):
+            with contextlib.suppress(Conflict, NotFound):
+                agent.save(record, tags=self._tags(name, record), order=_order(record))
 
     def busy_stateless(self) -> Iterator[Json]:
         """Yield the temporary threads that have an open run. This blocks."""
@@ -271,7 +283,7 @@ class Records:
         """Add the keys of a filter to the keys that every record has tags for."""
 
         def with_new_keys() -> list[str]:
-            return list(dict.fromkeys([*self._filter_keys, *string_keys(allowed.equal)]))[:MAX_KEYS]
+            return list(dict.fromkeys([*self._filter_keys, *required_by(allowed)]))[:MAX_KEYS]
 
         async def change() -> None:
             agent, index = await self._load_filter_keys()
@@ -289,7 +301,7 @@ class Records:
 
     async def _index(self, agent: AsyncAgent, record: Json, *, is_update: bool = True) -> tuple[list[str], int]:
         """Set the update time of a record, and return its tags and its order."""
-        if len(string_keys(record["metadata"])) > MAX_INDEXED:
+        if is_partial(record["metadata"]):
             await self._load_filter_keys()
         if is_update:
             record["updated_at"] = self.timestamp()

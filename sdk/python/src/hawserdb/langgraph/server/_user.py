@@ -4,6 +4,7 @@
 """The user that ``authenticate`` has returned, and the copy of that user in the record of a run or a cron.
 
 The copy contains the JSON form of each field. Its entry ``TYPES`` lists the fields whose JSON form differs from their value.
+Its entry ``OBJECTS`` locates the objects within those fields.
 """
 
 from __future__ import annotations
@@ -17,9 +18,11 @@ import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from ._stand_in import ChangedField as ChangedField
+from ._stand_in import objects_in, with_stand_ins
 from ._wire import Json, plain
 
-TYPES = "__hawser_types"
+TYPES, OBJECTS = "__hawser_types", "__hawser_objects"
 CHANGED = "changed"  # the type of a field that cannot be restored
 RESTORERS: dict[str, Callable[[Any], object]] = {
     "tuple": tuple,
@@ -31,16 +34,6 @@ RESTORERS: dict[str, Callable[[Any], object]] = {
     "datetime": datetime.datetime.fromisoformat,
 }
 STANDARD = ("identity", "display_name", "is_authenticated", "permissions")
-
-
-class ChangedField(RuntimeError):
-    """Code has read a field of a user that storage has changed."""
-
-    def __init__(self, name: str) -> None:
-        super().__init__(
-            f"the user's field {name!r} was not stored unchanged, so a run or a cron cannot read it; "
-            "return it from authenticate as a string or another JSON value, and update the user's crons"
-        )
 
 
 class User:
@@ -127,6 +120,7 @@ def stored_copy(user: User) -> Json:
     """Return the copy of an authenticated user for a record. No field makes this fail."""
     copy: Json = {}
     types: dict[str, str] = {}
+    objects: Json = {}
     for name in (*user, *_computed_fields(user._source)):
         key = str(name)
         copy[key], types[key] = None, CHANGED
@@ -138,10 +132,12 @@ def stored_copy(user: User) -> Json:
                 types[key] = kind
             elif copy[key] == value:
                 del types[key]
+            else:
+                objects[key] = list(objects_in(value, copy[key]))
     for name in ("identity", "display_name"):  # LangGraph and the records of crons need these fields
         if copy[name] is None and name in types:
             copy[name] = str(user[name])
-    return {**copy, TYPES: types}
+    return {**copy, TYPES: types, OBJECTS: objects}
 
 
 def _computed_fields(source: object) -> list[str]:
@@ -157,11 +153,18 @@ def _computed_fields(source: object) -> list[str]:
 
 def user_for_handlers(copy: Json) -> User:
     """Return a stored user whose readable fields equal their original values."""
-    fields = {name: value for name, value in copy.items() if name != TYPES}
+    fields = {name: value for name, value in copy.items() if name not in (TYPES, OBJECTS)}
     if TYPES not in copy:  # release 0.4.0 stored null for any object
         return User(fields, [name for name, value in fields.items() if _contains_null(value)])
     fields |= {name: RESTORERS[kind](fields[name]) for name, kind in copy[TYPES].items() if kind in RESTORERS}
     return User(fields, [name for name, kind in copy[TYPES].items() if kind not in RESTORERS])
+
+
+def user_with_stand_ins(copy: Json) -> User:
+    """Return a stored user in whose fields each changed object has a stand-in, which provides the text of that object."""
+    user, objects = user_for_handlers(copy), copy.get(OBJECTS, {})
+    fields = {name: with_stand_ins(name, copy[name], found) for name, found in objects.items()}
+    return User({**user._fields, **fields}, [name for name in user._changed if name not in fields])
 
 
 def _contains_null(value: object) -> bool:
@@ -171,6 +174,10 @@ def _contains_null(value: object) -> bool:
 
 
 def user_for_graphs(copy: Json) -> User:
-    """Return a stored user with the JSON form of each field. Only a field that has no JSON form is unreadable."""
+    """Return a stored user with the JSON form of each field. An object without that form is unreadable, or has a stand-in."""
     lost = [name for name in copy.get(TYPES, ()) if copy[name] is None and name not in STANDARD]
-    return User({name: value for name, value in copy.items() if name not in (TYPES, *lost)}, lost)
+    fields = {name: value for name, value in copy.items() if name not in (TYPES, OBJECTS, *lost)}
+    for name, found in copy.get(OBJECTS, {}).items():
+        if fields.get(name) is not None:
+            fields[name] = with_stand_ins(name, fields[name], found, only_lost=True)
+    return User(fields, lost)

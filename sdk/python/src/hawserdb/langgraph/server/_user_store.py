@@ -117,7 +117,7 @@ class UserStore(BaseStore):
         is_default = bool(auth and is_general(auth, "store", action))
         value: Json = {**fields, "namespace": given, **({"metadata": {}} if is_default else {})}
         try:
-            result = await self._caller.ask(f"store.{action}", value)
+            result = await (self._caller.with_stand_ins if is_default else self._caller).ask(f"store.{action}", value)
             if not is_default and Filter.of(result) != ANY:
                 raise HTTPException(403, NO_FILTER)
             return _without_repeated_prefix(namespace_in(value), given), pick(value, fields)
