@@ -5,12 +5,20 @@
 
 from __future__ import annotations
 
+import re
+import subprocess
+import sys
+
 import httpx
 import pytest
 import server_safety
 from langgraph.graph import StateGraph
+from langgraph_sdk import get_sync_client
 from server_processes import Deployment, say, texts
-from test_server_results import Chat
+from test_server_results import TURN, Chat, error_of
+from wait import until
+
+from hawserdb.langgraph import HawserSaver
 
 NAMES = [name for name, value in vars(server_safety).items() if isinstance(value, StateGraph)]
 
@@ -30,3 +38,103 @@ def test_an_answer_may_repeat_the_state_and_its_question(server, repeats_message
         chat.run({"messages": [*messages, *say("and sign")["messages"]]}, command={"resume": "yes"})
     state = {"messages": messages if repeats_messages else [], "tools": [], "copilotkit": {"actions": []}}
     assert texts(chat.run(state, command={"resume": "yes", "interruptEvent": "send it?"})) == ["write", "you said yes"]
+
+
+@pytest.mark.parametrize("stop", [{"interrupt_before": ["pay"]}, {"interrupt_after": ["write"]}])
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_a_second_tab_does_not_pass_a_breakpoint_again(server, stop, is_edited):
+    chat = Chat(server, "transfer")
+    chat.run({"name": chat.id}, **stop)
+    if is_edited:
+        chat.sdk.threads.update_state(chat.id, {"draft": "edited"})
+    for approvals in (1, 2):
+        shown = chat.state()["checkpoint"]
+        chat.run(checkpoint=shown)
+        chat.run(checkpoint=shown)  # goes back, and asks again
+        assert len(chat.payments) == approvals
+        assert (chat.state()["next"], chat.sdk.threads.get(chat.id)["status"]) == (["pay"], "interrupted")
+
+
+def test_a_second_tab_is_refused_while_the_approval_is_open(server):
+    chat = Chat(server, "transfer")
+    chat.run({"name": chat.id}, interrupt_before=["pay"])
+    shown = chat.state()["checkpoint"]
+    chat.sdk.runs.create(chat.id, "transfer", checkpoint=shown, after_seconds=3600)
+    with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
+        chat.run(checkpoint=shown)
+
+
+def test_a_run_from_a_checkpoint_without_a_breakpoint_repeats_its_nodes(server):
+    chat = Chat(server, "transfer")
+    chat.run({"name": chat.id}, interrupt_before=["write"])
+    chat.run()
+    chat.run(checkpoint=chat.state()["parent_checkpoint"])
+    assert len(chat.payments) == 2
+
+
+@pytest.mark.parametrize("graph", ["draft", "nested"])
+def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
+    chat = Chat(server, graph)
+    chat.ask()
+    assert chat.answer("yes", durability="exit")["answers"] == [["first", "yes"]]
+    chat.ask()
+    if graph == "nested":
+        chat.edit_subgraph({"draft": "harmless"}, as_node="write")
+    assert error_of(chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")) == "UnusedAnswer"
+
+
+@pytest.mark.parametrize("graph", ["trip", "nested_trip"])
+def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
+    chat = Chat(server, graph)
+    chat.run(say("a"), durability="exit")
+    assert len(chat.sdk.threads.get_history(chat.id)) == 1
+    assert error_of(chat.run(say("bad result"), durability="exit")) == "ValidationError"
+    assert chat.read_everything() == ["a", *TURN, "bad result"]
+    [question] = chat.run(say("ask"), durability="exit")["__interrupt__"]
+    assert error_of(chat.run({"budget": "plenty"}, durability="exit")) == "ValidationError"
+    assert texts(chat.answer({question["id"]: "yes"}, durability="exit")) == ["a", *TURN, "bad result", "ask", *TURN]
+
+
+def test_a_rejected_last_result_does_not_take_its_run_with_it(server):
+    chat = Chat(server, "trip")
+    chat.run(say("bad end"), durability="exit")
+    assert texts(chat.run(say("a"), durability="exit")) == ["bad end", "planned", "a", *TURN]
+
+
+@pytest.mark.parametrize("graph", ["session", "parallel_session", "nested_session"])
+def test_another_attempt_keeps_an_untracked_counter(server, graph):
+    chat = Chat(server, graph)
+    assert chat.run({"name": chat.id, "given": {"calls": 2}})["seen"] == [{"calls": 2}]
+    assert (server.deployment.folder / f"failed-{chat.id}").exists()
+
+
+@pytest.mark.parametrize("graph", ["session", "parallel_session", "nested_session", "sent_session"])
+def test_another_attempt_fails_without_any_other_untracked_value(server, graph):
+    chat = Chat(server, graph)
+    error = chat.run({"name": chat.id, "given": "walrus"})["__error__"]
+    assert (error["error"], "untracked values value" in error["message"]) == ("UntrackedValueLost", True)
+    saved = HawserSaver(server.deployment.hawser).list({"configurable": {"thread_id": chat.id}})
+    assert "walrus" not in str([each.checkpoint.get("hawser_untracked") for each in saved])
+    assert chat.run()["seen"] == ([] if graph == "sent_session" else [None])  # as plain LangGraph continues after a crash
+
+
+@pytest.mark.full
+def test_an_embedded_server_lets_a_long_node_finish(hawser, tmp_path):
+    with Deployment(tmp_path, hawser, graphs={"slow": "server_safety:slow"}) as deployment:
+        log, hold = tmp_path / "log", deployment.hold()
+        command = [sys.executable, "-m", "uvicorn", "--factory", "hawserdb.langgraph.server:create_app", "--port", "0"]
+        output = deployment.enter_context(log.open("w"))
+        process = deployment.enter_context(subprocess.Popen(command, cwd=tmp_path, env=deployment.env, stderr=output))
+        deployment.callback(process.kill)
+        until(lambda: "running on" in log.read_text())
+        with get_sync_client(url=re.findall(r"running on (\S+)", log.read_text())[0], api_key=None) as sdk:
+            thread = sdk.threads.create()["thread_id"]
+            sdk.runs.create(thread, "slow", input={"name": hold.text})
+        hold.await_workers()
+        process.terminate()
+        with pytest.raises(subprocess.TimeoutExpired):
+            process.wait(30)  # longer than the command's grace period
+        hold.release()
+        process.wait(120)
+        saved = HawserSaver(deployment.hawser).get_tuple({"configurable": {"thread_id": thread}})
+        assert saved.checkpoint["channel_values"]["draft"] == "finished"

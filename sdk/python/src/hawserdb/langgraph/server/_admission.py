@@ -11,7 +11,7 @@ from starlette.exceptions import HTTPException
 
 from ...aio import AsyncAgent
 from . import _assistants, _threads
-from ._answers import bind, drop_repeated_input, open_questions, used_questions
+from ._answers import bind, drop_repeated_input, open_questions, passes_breakpoint, used_questions
 from ._assistants import CONFIG
 from ._auth import ANY, Caller, Filter
 from ._backend import Backend
@@ -169,9 +169,8 @@ class Admission:
         # In the thread protocol, the input for an interrupted thread is the answer.
         may_answer = run["protocol"] == "thread" and thread["status"] == "interrupted" and "input" in request and not checkpoint
         if "resume" not in command and not may_answer:
-            # LangGraph lets every run that continues a thread pass the next breakpoint.
-            continues = not command.get("goto") if command else request.get("input") is None
-            return [BREAKPOINT] if continues and not checkpoint else []
+            is_at_breakpoint = not checkpoint or checkpoint.get("checkpoint_id") in thread.get("breakpoints", ())
+            return [BREAKPOINT] if passes_breakpoint(request) and is_at_breakpoint else []
         async with reading(self._backend, {**thread, "graph_id": run["graph_id"]}, self._caller) as reader:
             state = await reader.state()
             ids = list(await open_questions(reader, state))

@@ -141,6 +141,30 @@ def bind(request: Json, thread: Json, state: StateSnapshot, ids: list[str]) -> l
     return ids or [BREAKPOINT]
 
 
+def passes_breakpoint(request: Json) -> bool:
+    """Report whether a request continues from its checkpoint. LangGraph then passes a breakpoint at that checkpoint."""
+    return not request["command"].get("goto") if request["command"] else request.get("input") is None
+
+
+async def returns_to_breakpoint(saver: ServerSaver, thread: Json, request: Json) -> bool:
+    """Report whether a request continues from an earlier checkpoint at which a run has stopped, or from an edit of it."""
+    named, stops = request["checkpoint"].get("checkpoint_id"), thread.get("breakpoints", ())
+    if not (named and stops and passes_breakpoint(request)) or "resume" in request["command"]:
+        return False
+    where = {"thread_id": thread["thread_id"]}
+    newest = await saver.aget_tuple({"configurable": where})
+    if not newest or newest.checkpoint["id"] == named:
+        return False
+    for _ in range(MAX_EDITS):
+        if named in stops:
+            return True
+        saved = await saver.aget_tuple({"configurable": {**where, "checkpoint_id": named}})
+        if not saved or saved.metadata.get("source") != "update" or not saved.parent_config:
+            break
+        named = saved.parent_config["configurable"]["checkpoint_id"]
+    return False
+
+
 def _follows_failed_answer(thread: Json, state: StateSnapshot) -> bool:
     """Report whether an answer without a question would repeat an answer whose run has not succeeded."""
     return any(key != BREAKPOINT for key in thread.get("answered", ())) and not _is_edit(state)

@@ -54,7 +54,7 @@ class Delivery:
 
     def on_writes(self, task_id: str, writes: Sequence[tuple[str, Any]], next_id: Callable[[int], str | None]) -> None:
         """Examine the outcome of a task. ``next_id`` returns the id of its question after a number of answers."""
-        if task_id == NULL_TASK or not self.by_id:
+        if task_id == NULL_TASK:
             return
         answers: list[object] = max((value for channel, value in writes if channel == RESUME), key=len, default=[])
         self._used += answers[-1:]

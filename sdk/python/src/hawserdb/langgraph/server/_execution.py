@@ -14,7 +14,7 @@ from typing import Any
 from langgraph.errors import GraphDrained, is_invalid_resume
 
 from ...errors import Fenced, HawserError, OwnershipLost
-from ._answers import UnusedAnswer, plan_delivery
+from ._answers import UnusedAnswer, plan_delivery, returns_to_breakpoint
 from ._auth import Caller
 from ._backend import Backend
 from ._delivery import Delivery
@@ -27,6 +27,7 @@ from ._repair import Inspection, continue_from
 from ._run_parts import PAUSED
 from ._saver import ServedRun, served_run
 from ._state import reading
+from ._untracked import Untracked
 from ._wire import Json, plain
 
 MAX_MESSAGE = 4000  # characters of an error
@@ -118,8 +119,10 @@ class Execution:
             return await plan_delivery(reader, command, continues=self.continues)
 
     async def _stream(self, delivery: Delivery) -> Result:
-        served_run.set(ServedRun(self.run["thread_id"], self.backend.draining.is_set, delivery))
-        result, is_noted = Result({"status": "success"}, is_idle=True), self.entry.get("has_unused_answer", False)
+        stops_again = not self.continues and await returns_to_breakpoint(self.backend.saver, self.thread, self.run["request"])
+        untracked = Untracked(self.run["run_id"], self.entry["attempt"])
+        served_run.set(ServedRun(self.run["thread_id"], self.backend.draining.is_set, delivery, untracked, stops_again))
+        result, is_noted = Result({"status": "success"}, is_idle=True), self.continues and "has_unused_answer" in self.entry
         async with contextlib.aclosing(invoke(self.backend, self.run, self.caller, continues=self.continues)) as parts:
             async for part in parts:
                 if delivery.is_unused and not is_noted:

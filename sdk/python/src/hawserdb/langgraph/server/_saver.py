@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import contextvars
 import datetime
-import functools
 import itertools
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from langchain_core.runnables import RunnableConfig
-from langgraph.checkpoint.base import CheckpointTuple
+from langgraph.checkpoint.base import Checkpoint, CheckpointMetadata, CheckpointTuple
 from langgraph.checkpoint.serde.types import RESUME
 
 from ...agent import Owned
@@ -21,11 +20,14 @@ from .._interrupts import ASKS, SERVED
 from .._request import RESUMED_ID, Request, is_storable, without_unstored
 from .._request import is_by_id as is_by_id
 from .._scope import scope_of
-from ..compat import NULL_TASK, starting_run
+from ..compat import NULL_TASK, Loop, starting_run
 from ..saver import HawserSaver
 from ..store import HawserStore
 from ._delivery import Delivery
+from ._last_valid import keep_last_valid
 from ._local import check_run
+from ._loop import Steps, Writes
+from ._untracked import Untracked
 from ._wire import Json
 from .compat import drain_only_root, next_interrupt_id
 
@@ -39,6 +41,9 @@ class ServedRun(NamedTuple):
     thread_id: str
     is_stopping: Callable[[], bool]
     delivery: Delivery
+    untracked: Untracked
+    stops_again: bool
+    """Whether the root graph goes back to a breakpoint, and must not pass it."""
 
 
 class SavedAnswers(NamedTuple):
@@ -58,30 +63,46 @@ def _served(config: RunnableConfig) -> ServedRun | None:
     return run if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id")) else None
 
 
+def _follow(run: ServedRun, loop: Loop) -> Steps:
+    """Pass the steps of a starting graph to the observers of its run."""
+    steps, ref = Steps(loop.ref()), loop.ref
+
+    def examine(task_id: str, writes: Writes) -> Writes:
+        run.delivery.on_writes(task_id, writes, lambda answers: next_interrupt_id(ref(), task_id, answers))
+        return writes
+
+    if run.delivery.by_id:
+        steps.on_writes(examine)
+    run.untracked.follow(steps)
+    keep_last_valid(steps)
+    return steps
+
+
 class ServerSaver(HawserSaver):
     """A saver whose crashed runs and open questions only the server continues."""
 
     _is_served = True
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        """Return a checkpoint. If a graph starts with this call, prepare its drain and its answers."""
+        """Return a checkpoint. If a graph starts with this call, prepare its drain, its answers and its untracked values."""
         saved, run = super().get_tuple(config), _served(config)
         if not run or not (loop := starting_run()):
             return saved
+        scope, steps = scope_of(loop.config), _follow(run, loop)
         if not config["configurable"].get("checkpoint_ns"):
             drain_only_root(loop.ref(), run.is_stopping)
-        scope = scope_of(loop.config)
+            if run.stops_again and saved and scope:
+                scope.progress.stops_after = saved.metadata["step"] + 1  # labels the fork, so that a takeover stops too
+                loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
+        saved = saved and run.untracked.restore(steps, saved)
         if not saved or (scope and scope.run.has_new_answer):  # the console has answered before the thread was adopted
             return saved
         return saved._replace(pending_writes=run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ()))
 
-    def _put(self, config: RunnableConfig, *args: Any, **options: Any) -> Any:
-        return super()._put(without_unstored(config), *args, **options)
-
-    def _enqueue_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str) -> Any:
-        if (run := _served(config)) and (scope := scope_of(config)):
-            run.delivery.on_writes(task_id, writes, functools.partial(next_interrupt_id, scope.progress.ref(), task_id))
-        return super()._enqueue_writes(config, writes, task_id, task_path)
+    def _put(self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, *args: Any, **options: Any) -> Any:
+        if run := _served(config):
+            checkpoint = run.untracked.marked(checkpoint, metadata)
+        return super()._put(without_unstored(config), checkpoint, metadata, *args, **options)
 
     def has_answer_without_id(self, thread_id: str) -> bool:
         """Report whether a thread's newest checkpoint has stored an answer that names no interrupt."""

@@ -23,12 +23,13 @@ from ._events import END, START, EventWriter, Part
 from ._execution import Execution, Result, failure, failure_of
 from ._local import check_run
 from ._records import PREFIX, log, retried
-from ._state import BREAKPOINT, OWN_TIMEOUT, questions, snapshot, status_of
+from ._state import BREAKPOINT, OWN_TIMEOUT, checkpoint_id_of, questions, snapshot, status_of
 from ._tasks import background
 from ._wire import Json, pick, plain
 
 MAX_ENDED = 4  # ended runs that a thread lists for its subscribers
 MAX_ANSWERED = 1000  # ids of the interrupts that unsuccessful runs have answered
+MAX_BREAKPOINTS = 100  # checkpoints at which runs have stopped without a question
 WATCH_DELAY = 0.1  # seconds before a run watches for its cancellation, which costs a connection
 LAST_DELAY = 0.5  # seconds after which a run is offered again if the process is starting, or is busy with a last attempt
 
@@ -245,6 +246,8 @@ class Attempt:
         is_at_breakpoint = "error" in outcome and state.next and not any(task.error for task in state.tasks)
         if outcome.get("is_paused") or questions(state) or is_at_breakpoint:
             self._thread["status"] = "interrupted"
+        if outcome.get("is_paused") and not questions(state):
+            self._thread["breakpoints"] = [*self._thread.get("breakpoints", ()), checkpoint_id_of(state)][-MAX_BREAKPOINTS:]
 
     async def _roll_back(self, number: int) -> bool:
         """Restore the checkpoints as of the version of the thread's record with which the run began, if that version exists."""
