@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import datetime
 from collections.abc import Callable
 from typing import Protocol
 
@@ -30,6 +31,7 @@ from model.server.users import User
 from model.stage import Stage
 
 ASSISTANT = {"model": "large", "trace": "assistant"}  # the configurable of a user's own assistant
+CRON_DELAY = 180  # seconds
 
 
 class Host(Protocol):
@@ -158,9 +160,24 @@ class Conversation:
     def _admit(self, turn: Turn, path: str, body: Part) -> None:
         self._stage.note(f"{turn.name} of {self._user.name}: {path} {body}")
         self._stage.count(f"{turn.request['kind']} in the {turn.request.get('protocol', 'run')} protocol")
-        response = self.remote.call(path, body, check="refused")
+        response = self._schedule(body) if "cron" in turn.request else self.remote.call(path, body, check="refused")
         turn.run_id, since = response.get("result", response)["run_id"], response.get("meta", {}).get("applied_through_seq")
         turn.reader = Reader(self._user, self.remote.id, turn.run_id, since)
+
+    def _schedule(self, body: Part) -> Part:
+        """Let a cron start a run, by moving the cluster's clock to its time. Return that run."""
+        node = self._stage.node
+        self._stage.count("cron")
+        minute = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.timezone.utc).minute
+        cron = self.remote.call("/runs/crons", {**body, "schedule": f"{minute} * * * *"}, check="refused")
+
+        def runs() -> list[Part]:
+            return [run for run in self.remote.call("/runs?limit=100") if run["metadata"].get("cron_id") == cron["cron_id"]]
+
+        node.advance(CRON_DELAY)
+        self._deployment.until("the cron starts no run", runs)
+        self._user.call(f"/runs/crons/{cron['cron_id']}", method="DELETE")
+        return runs()[0]
 
     def _run(self, first: Turn) -> None:
         oracle, deployment, remote = self._oracle, self._deployment, self.remote

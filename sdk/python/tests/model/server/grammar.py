@@ -21,7 +21,7 @@ OPTIONAL = (
     *grammar.OPTIONAL,
     *("state", "schemas", "context_schema", "factory", "assistant", "routes", "lifespan", "index", "key", "goto", "defer"),
     *("identity", "handlers", "store_handler", "own_prefix"),
-    *("user", "protocol", "pinned", "modes", "exit", "spoil", "wrong", "waived", "inside"),
+    *("user", "protocol", "pinned", "modes", "exit", "spoil", "wrong", "waived", "inside", "direct", "cron", "at_breakpoint"),
 )
 CRASHES = ("kill", "pause", "drain", "overdue")  # each needs another process
 CANCELS = ("interrupt", "rollback", "cancel", "undo")
@@ -34,8 +34,9 @@ FEATURES = {
     "react": 1, "subagent": 3, "catch": 4, "gather": 2, "goto": 2, "tasks": 1, "notes": 2, "store": 5, "client": 1,
     "ask": 4, "form": 3, "waiver": 2, "inner-edit": 3, "compiled-breakpoint": 1, "request-breakpoint": 1,
     "outage": 2, "exit": 3, "validation": 4, "regenerate": 3, "edit": 1, "durability": 1, "config": 2,
-    "restore": 4, "overdue": 1,
+    "restore": 4, "overdue": 1, "untracked": 2, "unsaved": 2, "watch": 1, "functional": 1, "cron": 2,
 }  # fmt: skip
+BREAKPOINTS = {"compiled-breakpoint", "request-breakpoint"}
 IMPLIED = {"send": "parallel", "subagent": "agent"}
 MAX_CRASHES = 4  # in a plan, because each takes seconds
 
@@ -50,6 +51,8 @@ class _Generator:
         self._rng, self._crashes = rng, 0
         self._features = set(rng.choices(list(FEATURES), list(FEATURES.values()), k=rng.randint(3, 6)))
         self._features |= {IMPLIED[feature] for feature in self._features & IMPLIED.keys()}
+        if "send" in self._features:  # a takeover fails a run whose Send has an untracked value
+            self._features.discard("untracked")
         self._programs = Programs(rng, self._features)
 
     def _uses(self, feature: str, chance: float = 1) -> bool:
@@ -94,7 +97,7 @@ class _Generator:
         auth = self._maybe(0.7, handlers=rng.choice(["general", "general", "actions", "members"]))
         auth |= self._maybe(0.8, store_handler=rng.choice(["check", "always", "prefix"])) | self._maybe(0.3, own_prefix=True)
         # A handler that a run calls gets an error if it reads a field without a JSON form.
-        runs_ask_owner = self._uses("client") or (auth.get("handlers") == "general" and "store_handler" not in auth)
+        runs_ask_owner = self._uses("client") or self._uses("cron")
         return auth | self._maybe(0.6, identity=rng.choice(["dict", "object", "dict" if runs_ask_owner else "organisation"]))
 
     def _add_restore(self, events: list[Part]) -> None:
@@ -114,7 +117,7 @@ class _Generator:
             yield {"kind": "invalid", **self._protocol()}
         yield self._request("message", topic=rng.choice(["ropes", "knots"]))
         stops = sum(part["kind"] in QUESTIONS for part in walk(plan["graph"]))
-        stops += bool(self._features & {"outage", "compiled-breakpoint", "request-breakpoint"})
+        stops += bool(self._features & {"outage", *BREAKPOINTS})
         for _ in range(rng.choice([stops // 2, stops, stops]) if stops < 5 else 4):
             if self._uses("inner-edit", 0.7):
                 yield {"kind": "edit", "inside": True}
@@ -133,6 +136,9 @@ class _Generator:
             yield self._request("regenerate", back=rng.randrange(6))
             if stops:
                 yield rng.choice([self._stale(), self._request("continue")])
+        if self._features & BREAKPOINTS and rng.random() < 0.6:
+            yield self._request("regenerate", back=rng.randrange(6), at_breakpoint=True)
+            yield self._request("continue")
 
     def _stale(self) -> Part:
         rng = self._rng
@@ -144,6 +150,8 @@ class _Generator:
     def _request(self, kind: str, **fields: object) -> Part:
         rng, plan = self._rng, self._plan
         request = self._programs.request(plan, kind) | fields | self._protocol()
+        if kind == "message" and self._uses("cron", 0.5):
+            request = {key: value for key, value in request.items() if key != "protocol"} | {"cron": True}
         if "protocol" not in request:
             request |= self._maybe(0.3, modes=rng.sample(MODES, 2))
             request |= self._maybe(0.4, pinned=True) if kind != "regenerate" else {}

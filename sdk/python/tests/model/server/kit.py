@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Annotated, Any
 
 from langchain_core.messages import AIMessage, AnyMessage, BaseMessage, RemoveMessage
+from langgraph.channels import UntrackedValue
 from langgraph.channels.delta import DeltaChannel
 from langgraph.config import get_config
 from langgraph.func import task
@@ -31,6 +32,7 @@ class DictState(MessagesState):
     laps: int
     notes: Annotated[list[str], operator.add]
     budget: int
+    count: Annotated[int, UntrackedValue]
 
 
 def _extend(notes: list[str], writes: Sequence[list[str]]) -> list[str]:
@@ -41,6 +43,7 @@ class DeltaState(MessagesState):
     laps: int
     notes: Annotated[list[str], DeltaChannel(_extend, snapshot_frequency=3)]
     budget: int
+    count: Annotated[int, UntrackedValue]
 
 
 class _Subscriptable:
@@ -59,6 +62,7 @@ class DataState(_Subscriptable):
     laps: int = 0
     notes: Annotated[list[str], operator.add] = dataclasses.field(default_factory=list)
     budget: int = 0
+    count: Annotated[int, UntrackedValue] = 0
     is_last_step: IsLastStep = False
 
 
@@ -67,6 +71,7 @@ class ModelState(_Subscriptable, BaseModel):
     laps: int = 0
     notes: Annotated[list[str], operator.add] = []
     budget: int = 0
+    count: Annotated[int, UntrackedValue] = 0
 
 
 @dataclasses.dataclass

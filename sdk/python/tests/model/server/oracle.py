@@ -27,6 +27,7 @@ class Knowledge:
     """What the oracle knows about a thread, besides its state in plain LangGraph."""
 
     used: set[str] = field(default_factory=set)  # the ids of questions whose answer a failed run has stored
+    breakpoints: set[str] = field(default_factory=set)  # the ids of the checkpoints at which runs have stopped
     repair: Snapshot | None = None  # the thread without its last step, whose result the state will reject
     needs_message: bool = False  # plain LangGraph cannot end a run as the server has, so only a message makes them equal again
     has_extra_steps: bool = False  # the server has added checkpoints to drop a step
@@ -67,18 +68,24 @@ class Oracle:
         if event["kind"] == "continue" and not self._adapt_continue(request, view):
             return None
         if event["kind"] == "regenerate":
-            if not (origins := list(self.plain.origins())):
+            origins = [text for text, key in self.plain.origins().items() if "at_breakpoint" not in event or self._is_passed(key)]
+            if not origins:
                 return None
             request["origin"] = origins[event["back"] % len(origins)]
         if event["kind"] == "invalid" and not self._validates():
             return None
-        if request.pop("spoil", False) and request.get("durability", "sync") == "sync" and self._validates():
+        if request.pop("spoil", False) and self._validates():
             names = [part["name"] for part in walk(self._plan["graph"]) if part["kind"] == "estimate"]
             request |= {"spoil": names[0]} if names else {}
         has_options = request.keys() & {"before", "after"} or request.get("durability", "sync") != "sync"
         if has_options or (event["kind"] in ("message", "invalid") and view.questions):
             request.pop("protocol", None)  # the thread protocol lacks those options, and takes that message as an answer
         return request
+
+    def _is_passed(self, checkpoint_id: str) -> bool:
+        """Report whether the thread has stopped at a checkpoint's breakpoint, and has continued since."""
+        is_newest = checkpoint_id == self.plain.state()["checkpoint"]["checkpoint_id"]
+        return not is_newest and self.plain.follows_by_edits(checkpoint_id, self.known.breakpoints)
 
     def _validates(self) -> bool:
         """Report whether the root graph has a Pydantic state."""
@@ -105,16 +112,22 @@ class Oracle:
         answered = set(questions_of(self.plain.state())) if turn.request["kind"] == "continue" else set()
         before, turn.is_rejected = self.plain.save() if "spoil" in turn.request else None, False
         self._perform(turn)
-        known = self.known = Knowledge(self.known.used, has_extra_steps=self.known.has_extra_steps)
+        known = self.known = Knowledge(self.known.used, self.known.breakpoints, has_extra_steps=self.known.has_extra_steps)
         if before and any(call["name"] == turn.request["spoil"] for call in turn.expected.calls):
             self._reject_result(turn, before)
         known.needs_message |= turn.expected.outcome["error"] == "Halt"
         if turn.expected.outcome["error"] and "wrong" not in turn.request:
             known.used |= answered
-        turn.expected.view = self.view()
+        view = turn.expected.view = self.view()
+        if view.next and not view.questions and not turn.fails:
+            known.breakpoints.add(self.plain.state()["checkpoint"]["checkpoint_id"])
 
     def _perform(self, turn: Turn) -> None:
         turn.expected = Run()
+        if "origin" in turn.request and self._is_passed(origin := self.plain.origins()[turn.request["origin"]]):
+            self.plain.go_back(origin)  # a breakpoint asks again, as an interrupt does
+            turn.expected.outcome = {"error": "", "trace": ""}
+            return
         turn.expected.outcome = self.plain.perform(turn.request)
         if turn.expected.outcome["error"] not in ERRORS:
             raise RuntimeError(f"the generated program is wrong:\n{turn.expected.outcome['trace']}")

@@ -10,7 +10,7 @@ import copy
 import importlib.util
 import pathlib
 import traceback
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Container
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,6 +18,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, StateSnapshot
 
+from hawserdb.langgraph.server.compat import allow_subgraphs_without_checkpoints
 from model.graphs.application import human_text, wait
 from model.graphs.grammar import Part
 from model.graphs.kit import Halt
@@ -39,6 +40,7 @@ class Plain:
     """Performs requests. ``configurable`` has the thread's id, and the keys that the server adds for a user."""
 
     def __init__(self, plan: Plan, path: pathlib.Path, configurable: Part) -> None:
+        allow_subgraphs_without_checkpoints()  # otherwise LangGraph fails on such a subgraph with the durability sync
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self._plan, self._configurable = plan, configurable
@@ -63,6 +65,16 @@ class Plain:
 
     def origins(self) -> dict[str, str]:
         return origins_of(map(_as_json, self._graph.get_state_history(self._config())))
+
+    def follows_by_edits(self, checkpoint_id: str, earlier: Container[str]) -> bool:
+        """Report whether a checkpoint is one of some earlier checkpoints, or only edits lead to it from one of them."""
+        state = self._graph.get_state(self._config(checkpoint_id=checkpoint_id))
+        parent = state.metadata["source"] == "update" and state.parent_config
+        return checkpoint_id in earlier or bool(parent and self.follows_by_edits(parent["configurable"]["checkpoint_id"], earlier))
+
+    def go_back(self, checkpoint_id: str) -> None:
+        """Make a copy of a checkpoint the newest one."""
+        self._graph.update_state(self._config(checkpoint_id=checkpoint_id, checkpoint_ns=""), None, "__copy__")
 
     def update(self, values: Part, namespace: str) -> None:
         self._graph.update_state(self._config(checkpoint_ns=namespace), values)

@@ -15,9 +15,9 @@ from model.graphs.grammar import Part, walk
 
 CONCURRENT = ("parallel", "gather")
 # The actions that each feature adds to any node, and those that it adds only to the root graph's sequential nodes.
-ACTIONS = {"ask": ["ask"], "form": ["form"], "store": ["recall", "browse"], "client": ["client"]}
-ACTIONS |= {"tasks": ["task", "thread", "progress"]}
-ROOT_ACTIONS = {"notes": ["note", "note", "overwrite", "summarize"]}
+ACTIONS = {"ask": ["ask"], "form": ["form"], "store": ["recall", "batch", "browse"], "client": ["client"]}
+ACTIONS |= {"tasks": ["task", "thread", "progress"], "functional": ["workflow"]}
+ROOT_ACTIONS = {"notes": ["note", "note", "overwrite", "summarize"], "untracked": ["count"]}
 QUESTIONS = ("ask", "form", "rule", "approval")
 
 
@@ -67,6 +67,8 @@ class Programs(grammar.Generator):
         for feature, kinds in {"ask": ["ask"], "form": ["form"], "waiver": ["rule"], "store": ["remember", "recall"]}.items():
             if self._uses(feature):
                 yield self._part("node", body=[self._part(kind) for kind in kinds])
+        if self._uses("untracked"):
+            yield from (self._part("node", body=[self._part("say"), self._part("count")]) for _ in range(2))
         if self._uses("catch"):
             yield self._part("node", body=[self._catch(0, is_parallel=False)])
         if self._uses("subagent"):
@@ -103,6 +105,10 @@ class Programs(grammar.Generator):
             actions.append(self._catch(depth, is_parallel=is_parallel))
         if depth < 2 and self._uses("gather", 0.5):
             actions.append(self._gather())
+        if depth < 2 and self._uses("unsaved", 0.6):  # a takeover repeats all of its steps, so it has only one
+            actions.append(self._part("unsaved", body=[self._part("node", body=[self._part("say")])]))
+        if depth < 2 and self._uses("watch", 0.5):
+            actions.append(self._part("watch", body=self._blocks(2, 2, is_parallel=is_parallel)))
         for action in actions:
             block["body"].insert(rng.randint(0, len(block["body"])), action)
         if any(action["kind"] == "summarize" for action in actions):  # the other actions refer to the removed messages
@@ -124,8 +130,8 @@ class Programs(grammar.Generator):
             with self._without("subagent", "form"):
                 block["body"].append(self._part("subagent", body=self._blocks(2, 1)))
             block["tool"] = True
-        block["body"] += [self._part(kind) for kind in ("errors", "trim") if self._rng.random() < 0.3]
-        return block
+        block["body"] += [self._part(kind) for kind in ("errors", "trim", "limit") if self._rng.random() < 0.3]
+        return block | ({"direct": True} if self._rng.random() < 0.15 else {})
 
 
 def kinds_of(blocks: list[Part]) -> set[str]:

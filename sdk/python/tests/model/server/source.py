@@ -12,18 +12,21 @@ from model.plans import Plan
 KIT = ["UNUSUAL", "Amount", "about", "budget_of", "caller", "configured", "recalled", "summary", "titles"]
 STATES = {"": "DictState", "delta": "DeltaState", "dataclass": "DataState", "pydantic": "ModelState"}
 CONTEXTS = {"": "Context", "dataclass": "DataContext", "pydantic": "ModelContext"}
+MIDDLEWARE_NAMES = ["ModelCallLimitMiddleware", "wrap_model_call", "wrap_tool_call"]
 IMPORTS = {
     **source.IMPORTS,
     "asyncio": ["gather", "to_thread"],
     "contextlib": ["asynccontextmanager"],
-    "langchain.agents.middleware": [*source.IMPORTS["langchain.agents.middleware"], "wrap_model_call", "wrap_tool_call"],
-    "langchain.tools": ["ToolRuntime"],
+    "langchain.agents.middleware": [*source.IMPORTS["langchain.agents.middleware"], *MIDDLEWARE_NAMES],
+    "langchain.tools": ["ToolRuntime", "tool"],
     "langchain_core.messages": [*source.IMPORTS["langchain_core.messages"], "ToolMessage"],
     "langchain_core.runnables": ["RunnableConfig"],
     "langgraph.config": ["get_store", "get_stream_writer"],
     "langgraph.errors": ["GraphBubbleUp"],
+    "langgraph.func": ["entrypoint"],
     "langgraph.prebuilt": ["ToolNode", "tools_condition"],
     "langgraph.runtime": ["get_runtime"],
+    "langgraph.store.base": ["GetOp", "SearchOp"],
     "langgraph.types": [*source.IMPORTS["langgraph.types"], "Command", "Overwrite"],
     "langgraph_sdk.runtime": ["ServerRuntime"],
     "model.server.kit": [*KIT, *STATES.values(), "DataContext", "ModelContext", "report_task", "areport_task"],
@@ -33,6 +36,14 @@ IMPORTS = {
 ACTIONS = {
     **source.ACTIONS,
     "call": ['new += (~{name}.^invoke({{"messages": messages}}))["messages"]'],
+    "unsaved": ['new += (~{name}.^invoke({{"messages": messages}}))["messages"]'],
+    "watch": [
+        '{async_}for values in {name}.^stream({{"messages": messages}}, stream_mode="values"):',
+        "    pass",
+        'new += values["messages"]',
+    ],
+    "workflow": ['new.append(AIMessage(f"<{name} in event {{~{name}.^invoke(messages)}}>"))'],
+    "count": ['update["count"] = state.get("count", 0) + 1', "new.append(AIMessage(f\"<counts {{update['count']}}>\"))"],
     "catch": [
         "try:",
         '    new += (~{name}.^invoke({{"messages": messages}}))["messages"]',
@@ -55,6 +66,10 @@ ACTIONS = {
         "store = get_runtime().store",
         'items = [~store.^get({memories}, "profile"), *~store.^search({memories}, query={query}, limit=100)]',
         "new.append(recalled(items, messages))",
+    ],
+    "batch": [
+        'profile, others = ~get_store().^batch([GetOp({memories}, "profile"), SearchOp({memories}, limit=100)])',
+        "new.append(recalled([profile, *others], messages))",
     ],
     "browse": ['new.append(AIMessage(f"<browses {{~get_store().^list_namespaces({listed})}}>"))'],
     "client": ['new.append(AIMessage(f"<finds {{~titles()}}>"))'],
@@ -102,12 +117,13 @@ class Module(source.Module):
     """The module with the graph of a plan."""
 
     imports = IMPORTS
+    middleware = source.MIDDLEWARE | {"limit": "ModelCallLimitMiddleware(run_limit=1)"}
 
     def __init__(self, plan: Plan) -> None:
         super().__init__(plan, {})
         self._is_async = "async" in plan
         if self._is_async:  # the server runs every graph with astream, which LangChain refuses for a sync wrapper
-            self.middleware = source.MIDDLEWARE | dict.fromkeys(WRAPPERS, "{name}")
+            self.middleware = self.middleware | dict.fromkeys(WRAPPERS, "{name}")
 
     def _exports(self) -> list[str]:
         return [FACTORIES[self._plan.get("factory", "")]]
@@ -148,15 +164,22 @@ class Module(source.Module):
         kind, name = action["kind"], action["name"]
         if kind == "gather":
             return self._gather(action["body"])
-        if kind in ("call", "catch"):
-            self._subgraph(action)
-        prefixed = has_own_prefix(self._plan)
         task = f"^report_task({name!r}, messages)"
+        result = f"await {task}" if self._is_async else f"{task}.result()"
+        if kind in ("call", "catch", "watch"):
+            self._subgraph(action)
+        elif kind == "unsaved":
+            self._builder(name, "MessagesState", action["body"])
+            self._definitions[-1] += f"\n{name} = {name}.compile(checkpointer=False)"
+        elif kind == "workflow":
+            self._function(f"{name}(messages)", [f"return {result}"], "@entrypoint()\n")
+        prefixed = has_own_prefix(self._plan)
         words = {
             "memories": '(caller(), "memories")' if prefixed else '("memories",)',
             "listed": "prefix=(caller(),)" if prefixed else "",
             "query": "about(messages)" if "index" in self._plan else "None",
-            "result": f"await {task}" if self._is_async else f"{task}.result()",
+            "result": result,
+            "async_": "async " * self._is_async,
             "in_thread": "await to_thread(report, " if self._is_async else "report(",
         }
         return [line.format(name=name, **words) for line in ACTIONS[kind]]
@@ -193,6 +216,8 @@ class Module(source.Module):
         subagent = next((part for part in agent["body"] if part["kind"] == "subagent"), None)
         if not subagent:
             super()._tool(name, agent)
+            if "direct" in agent:
+                self._definitions.append(f"{name} = tool(return_direct=True)({name})")
             return
         self._subgraph(subagent)
         lines = [
