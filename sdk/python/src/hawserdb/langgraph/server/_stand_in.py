@@ -64,7 +64,8 @@ def objects_in(value: Any, form: Any, path: Path | None = None) -> Iterator[Foun
     else:
         is_kept = type(value) is type(form) and value == form
     if not is_kept:
-        has_text = type(value).__str__ is not object.__str__ and not isinstance(form, (dict, list))
+        kind: Any = type(value)
+        has_text = kind.__str__ is not object.__str__ and not isinstance(form, (dict, list))
         yield path, (text if has_text and len(text := str(value)) <= MAX_TEXT else None)
 
 
