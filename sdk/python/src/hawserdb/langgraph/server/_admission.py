@@ -18,7 +18,7 @@ from ._backend import Backend
 from ._feed import stream_position
 from ._headers import merge_headers, split_headers
 from ._lifecycle import LIFECYCLE, check_lifecycle
-from ._records import retried
+from ._records import retried, thread_tags
 from ._state import BREAKPOINT, checkpoint_in, reading
 from ._wire import Fields, Json, checked, exact, listed, new_id, pick
 
@@ -65,6 +65,7 @@ def _checked_request(options: Json, assistant: Json) -> Json:
     if not 0 <= options.get("after_seconds", 0) <= MAX_DELAY:
         raise HTTPException(422, f"after_seconds must be from 0 to {MAX_DELAY}")
     merged = {name: {**base.get(name, {}), **own.get(name, {})} for name in ("configurable", "metadata")}
+    thread_tags(merged)
     fork = checked(pick(own.get("configurable", {}), ["checkpoint_id"]), CREATE, within="config.configurable")
     if "checkpoint_ns" in (checkpoint := checkpoint_in({**fork, **options})):
         raise HTTPException(422, "checkpoint.checkpoint_ns is not supported for runs; start at a checkpoint of the root graph")
@@ -88,7 +89,17 @@ class Admission:
     _thread: Json
     _allowed: Filter
 
-    def __init__(self, backend: Backend, caller: Caller, thread_id: str | None, options: Json, run_id: str = "") -> None:
+    def __init__(
+        self,
+        backend: Backend,
+        caller: Caller,
+        thread_id: str | None,
+        options: Json,
+        run_id: str = "",
+        *,
+        cron: tuple[AsyncAgent, Json] | None = None,
+    ) -> None:
+        self._cron, self._is_saved = cron, False
         self._backend, self._records, self._caller, self._options = backend, backend.records, caller, options
         self._run_id, self._may_exist = run_id or new_id(), bool(run_id)
         self._thread_id, self._is_stateless = thread_id or self._run_id, not thread_id
@@ -156,10 +167,11 @@ class Admission:
             if not self._is_stateless and self._options.get("if_not_exists") != "create":
                 raise
             metadata = {**(self._allowed.also or ANY).equal, **self._allowed.equal}
+            metadata |= pick(self._cron[1], ["cron_id"]) if self._cron else {}
             options = {"thread_id": self._thread_id, "if_exists": "do_nothing", "metadata": metadata}
             is_temporary = self._is_stateless and self._options.get("on_completion") != "keep"
             fields = {"is_stateless": True, "ttl": STATELESS_TTL} if is_temporary else {}
-            await _threads.add(self._backend, self._caller, options, **fields)
+            await _threads.add(self._backend, self._caller, options, dict([self._cron]) if self._cron else None, **fields)
             await self._load()
 
     async def _bind_answers(self, run: Json) -> list[str]:
@@ -187,6 +199,7 @@ class Admission:
             self._run_agent, earlier = await self._records.find("runs", self._thread_id, self._run_id)
             if "outcome" in earlier or any(other["run_id"] == self._run_id for other in others):
                 return
+            self._is_saved = bool(earlier)
         if others and self._strategy == "reject":
             raise HTTPException(409, f"thread {self._thread_id} has an unfinished run, and multitask_strategy is reject")
         if any(key in other["answers"] for other in others for key in entry["answers"]):
@@ -195,8 +208,9 @@ class Admission:
             raise HTTPException(429, f"thread {self._thread_id} has {MAX_OPEN} unfinished runs; wait for them, or cancel them")
         if self._strategy in ("interrupt", "rollback"):
             others = [{"cancel": self._strategy, **other} for other in others]
-        if not self._run_agent.head:  # the record counts only once its thread lists it
-            await self._run_agent.save(run, tags=[f"thread:{self._thread_id}"])
+        if not self._is_saved:  # the record counts only once its thread lists it
+            await self._records.create_run(self._agent, thread, self._run_agent, run)
+            self._is_saved = True
         thread["metadata"] |= pick(run, ("graph_id", "assistant_id"))
         thread.update(open=[*others, entry], status="busy")
         thread.setdefault("graph_id", run["graph_id"])

@@ -168,6 +168,6 @@ async def _start(backend: Backend, agent: AsyncAgent, cron: Json) -> None:
     options = {**cron["payload"], "metadata": {**cron["metadata"], "cron_id": cron_id}, "on_completion": cron["on_run_completed"]}
     caller = Caller.of(backend.project.auth, cron)
     try:
-        await Admission(backend, caller, cron["thread_id"], options, run_id).admit()
+        await Admission(backend, caller, cron["thread_id"], options, run_id, cron=(agent, cron)).admit()
     except HTTPException as error:
         log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)
