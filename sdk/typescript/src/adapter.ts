@@ -18,6 +18,7 @@ export {
 } from "./adapters/process-lease.js";
 export {
   checkOwner,
+  isInInbox,
   isSavedAs,
   optionsOf,
   patiently,
@@ -34,3 +35,4 @@ export { invalid } from "./base/errors.js";
 export { scrub } from "./base/scrub.js";
 export { isTimeout, isTransient } from "./base/transient.js";
 export { sleep } from "./tasks/waits.js";
+export { timeFor } from "./transport/http.js";

@@ -25,7 +25,7 @@ const defaultTtl = 10_000;
 export interface Job<T> {
   /** The id of the job, which is the same in all attempts. */
   id: string;
-  /** The number of times that a worker has started the job. */
+  /** The number of times that a worker has started the job, without the starts that continued a wait. */
   attempt: number;
   /** The earliest start time, in ms since the Unix epoch. */
   due: number;
@@ -33,7 +33,20 @@ export interface Job<T> {
   payload: T;
   /** The topic passed to `add`, if any. */
   topic?: string | undefined;
+  /** The names that a worker has last passed to `setWaits`, unless there were none. */
+  waits?: string[] | undefined;
 }
+
+/**
+ * Runs a job. `lost` aborts when the job's lock is lost, after which another worker may run the job.
+ * `setWaits` saves the names of the job's parts that wait for something else, and never rejects. If
+ * the job is interrupted while it has such names, its next start does not count as an attempt.
+ */
+export type Work<T> = (
+  job: Job<T>,
+  lost: AbortSignal,
+  setWaits: (names: string[]) => Promise<void>,
+) => Promise<number | undefined>;
 
 /** Options for `Jobs.add`. */
 export interface AddOptions {
@@ -114,32 +127,48 @@ export class Jobs<T> {
    * Runs a job that `follow` has offered, unless it is locked, not due or deleted. If `work`
    * returns a number, the job is due again after that many ms. If `work` throws, the job is retried
    * with exponential backoff from 1 s to 5 min. `check` is called before the attempt is counted.
-   * If `check` throws, the job stays unchanged and `take` throws the error. `lost` aborts when
-   * the lock is lost, after which another worker may run the job.
+   * If `check` throws, the job stays unchanged and `take` throws the error.
    */
-  async take(
-    name: string,
-    work: (job: Job<T>, lost: AbortSignal) => Promise<number | undefined>,
-    check?: (job: Job<T>) => Promise<void>,
-  ): Promise<void> {
+  async take(name: string, work: Work<T>, check?: (job: Job<T>) => Promise<void>): Promise<void> {
     if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is not a job in this queue`);
     const agent = this.#hawser.agent(name);
     const attempt = async ({ signal }: { signal: AbortSignal }) => {
       const job = await load<T>(agent);
       if (!job || job.due > Date.now()) return;
       await check?.(job);
-      job.attempt++;
+      if (!job.waits) job.attempt++;
       await this.#save(agent, job); // a worker that has lost the lock gets a conflict from now on
-      const again = await work(decodeRow(encodeRow(job)), signal).catch((error) => {
-        this.#options.onError(error);
-        return Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
-      });
+      const again = await this.#work(agent, job, work, signal);
       await (again === undefined ? agent.delete() : this.#save(agent, { ...job, due: Date.now() + again }));
     };
     try {
       await this.#hawser.lock(name, attempt, { timeout: 0, ttl: this.#options.ttl ?? defaultTtl });
     } catch (error) {
       if (!hasCode(error, "busy", "conflict", "not_found")) throw error;
+    }
+  }
+
+  /** Calls `work`, and updates `job`. Returns the ms until the job is due again, or `undefined` if the job has finished. */
+  async #work(agent: Agent, job: Job<T>, work: Work<T>, lost: AbortSignal): Promise<number | undefined> {
+    const { onError } = this.#options;
+    let saved: Promise<unknown> = Promise.resolve();
+    let hasEnded = false;
+    const setWaits = async (names: string[]) => {
+      if (hasEnded || lost.aborted) return;
+      job.waits = names.length > 0 ? names : undefined;
+      saved = saved.then(() => this.#save(agent, job)).catch(onError);
+      await saved;
+    };
+    try {
+      return await work(decodeRow(encodeRow(job)), lost, setWaits);
+    } catch (error) {
+      onError(error);
+      const backoff = Math.min(pause * 2 ** (job.attempt - 1), maxBackoff);
+      if (job.waits) job.attempt++; // an error counts, although the next start does not
+      return backoff;
+    } finally {
+      hasEnded = true;
+      await saved;
     }
   }
 

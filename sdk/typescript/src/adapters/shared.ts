@@ -88,17 +88,17 @@ export async function checkOwner(agent: Agent): Promise<void> {
 
 /**
  * Calls `load`. After a timeout it looks up the state's size, and retries with a longer timeout if
- * the size requires one.
+ * the size requires one. `load` gets the extra time in ms, which the agent's own methods apply themselves.
  */
-export async function patiently<T>(agent: Agent, load: (agent: Agent) => Promise<T>): Promise<T> {
+export async function patiently<T>(agent: Agent, load: (agent: Agent, wait: number) => Promise<T>): Promise<T> {
   try {
-    return await load(agent);
+    return await load(agent, agent.loadTime);
   } catch (error) {
     if (!hasCode(error, "unavailable") || error.reasonCode !== "timeout") throw error;
     const needed = timeFor((await agent.show()).version?.size ?? 0);
     if (needed <= agent.loadTime) throw error;
     agent.loadTime = needed;
-    return load(agent);
+    return load(agent, needed);
   }
 }
 
@@ -153,4 +153,9 @@ export class Recent<T extends Remembered> {
 /** Returns a value for the option `after` of `followStream`, with which any process reads all events from now on. */
 export function streamPosition(agent: Agent): Promise<string | undefined> {
   return position(agent);
+}
+
+/** Reports whether the message with the given number is in the agent's inbox. */
+export async function isInInbox(agent: Agent, number: number): Promise<boolean> {
+  return (await agent.inbox(number - 1, 0))[0]?.number === number;
 }

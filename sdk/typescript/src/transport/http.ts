@@ -296,8 +296,8 @@ export class Transport {
 }
 
 /**
- * @internal Returns the time in ms that a node may spend on a state of `size` bytes before it
- *   responds. The result is a whole number of seconds.
+ * Returns the time in ms that a node may spend on a state of `size` bytes before it
+ * responds. The result is a whole number of seconds.
  */
 export function timeFor(size: number): number {
   return 1000 * Math.floor((2 * size) / bytesPerMs / 1000);
