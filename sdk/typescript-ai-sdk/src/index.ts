@@ -10,8 +10,8 @@
 import { convertToModelMessages, isToolUIPart, type ToolSet, type UIMessage, validateUIMessages } from "ai";
 import { type Agent, Hawser, hasCode, type ServeOptions, type ServeTurn } from "hawserdb";
 import { invalid, optionsOf, segmentOf, streamPosition, textOfSegment } from "hawserdb/adapter";
-import { type Approval, answerId, type Command, emptyState, type Input, plain, type State, type Ticket } from "./format.js";
-import { respondWith } from "./reader.js";
+import { type Approval, answerId, type Command, emptyState, type Input, plain, type State } from "./format.js";
+import { type Queued, respondWith } from "./reader.js";
 import { type Respond, step } from "./worker.js";
 
 export { savedSteps } from "./calls.js";
@@ -70,8 +70,8 @@ export class HawserChats {
     try {
       const [agent, input] = [this.agent(id), await inputOf(body)];
       const request = { ...input, id: crypto.randomUUID(), after: await streamPosition(agent) };
-      await agent.send(request satisfies Command, { create: true });
-      return respondWith(agent, { queued: [request] });
+      const number = await agent.send(request satisfies Command, { create: true });
+      return respondWith(agent, { queued: [{ ...request, number }] });
     } catch (error) {
       if (!hasCode(error, "invalid", "too_large")) throw error;
       return new Response(error.detail, { status: error.code === "invalid" ? 400 : 413 });
@@ -101,7 +101,10 @@ export class HawserChats {
     return respondWith(agent, { chunks, open, queued });
   }
 
-  /** Stops the answers to all messages so far. The worker finishes approved tool calls, and saves the partial answer. */
+  /**
+   * Stops the answers to all messages so far. The worker finishes approved tool calls, and saves the partial answer. A stop
+   * also ends a wait for the outcome of a tool call, which then stays unknown.
+   */
   async stop(id: string): Promise<Response> {
     try {
       await this.agent(id).send({ type: "stop" } satisfies Command);
@@ -112,16 +115,16 @@ export class HawserChats {
   }
 
   /** Returns a chat's state, a handle at the state's version, and the requests that were queued at that version. */
-  async #snapshot(id: string): Promise<State & { agent: Agent; queued: (Input & Ticket)[] }> {
+  async #snapshot(id: string): Promise<State & { agent: Agent; queued: Queued[] }> {
     for (;;) {
       const agent = this.agent(id);
       const loaded = await agent.load<State | Uint8Array>({ default: emptyState() });
       const state = loaded instanceof Uint8Array ? emptyState() : plain(loaded); // zero bytes until the first save
-      const queued: (Input & Ticket)[] = [];
+      const queued: Queued[] = [];
       if (agent.head === 0) return { ...state, agent, queued };
       for (let message = await agent.receive({ timeout: 0 }); message; message = await agent.receive({ timeout: 0 })) {
         const command = plain(message.json<Command>());
-        if (command.type !== "stop") queued.push(command);
+        if (command.type !== "stop") queued.push({ ...command, number: message.number });
       }
       if ((await agent.loadNewer()) === undefined) return { ...state, agent, queued };
     }

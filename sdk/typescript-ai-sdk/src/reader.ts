@@ -5,7 +5,7 @@
 
 import { createUIMessageStreamResponse, type UIMessageChunk } from "ai";
 import { type Agent, HawserError, hasCode, type StreamEvent, type Version } from "hawserdb";
-import { effectStatus, sleep } from "hawserdb/adapter";
+import { effectStatus, isInInbox, sleep } from "hawserdb/adapter";
 import {
   answerId,
   type Input,
@@ -20,6 +20,10 @@ import {
 import { Page } from "./page.js";
 
 const pollInterval = 1000; // ms without output after which a reader checks the chat's versions
+const maxAbsences = 3; // polls without a trace of a request; a worker of 0.4.0 leaves its trace only in the stream
+
+/** A request that waits in the inbox, with the number of its message. */
+export type Queued = Input & Ticket & { number: number };
 
 /** The output that a response consists of, as of the version `agent.head`. */
 export interface Output {
@@ -27,7 +31,7 @@ export interface Output {
   chunks?: UIMessageChunk[];
   /** The request that continues `chunks`. */
   open?: Ticket | undefined;
-  queued: (Input & Ticket)[];
+  queued: Queued[];
 }
 
 /** Returns a response that ends when the last request is answered and saved. */
@@ -51,7 +55,7 @@ export function respondWith(agent: Agent, output: Output): Response {
 
 async function* chunksOf(agent: Agent, output: Output, signal: AbortSignal): AsyncGenerator<UIMessageChunk, void> {
   const { chunks = [], open, queued } = output;
-  const requests: (Ticket | (Input & Ticket))[] = open ? [open, ...queued] : queued;
+  const requests: (Ticket | Queued)[] = open ? [open, ...queued] : queued;
   // useChat stops reading at an error, so only the last answer may have one.
   yield* chunks.filter(({ type }) => type !== "error" || requests.length === 0);
   for (const request of requests) {
@@ -66,7 +70,7 @@ async function* chunksOf(agent: Agent, output: Output, signal: AbortSignal): Asy
 /** Reads the output of one request from the chat's stream, and from its versions if the stream is full or has expired. */
 class Reader {
   readonly #agent: Agent;
-  readonly #request: Ticket;
+  readonly #request: Ticket | Queued;
   readonly #page: Page;
   /** The newest version whose chunks the page has got from the state. Earlier pieces are skipped. */
   #base: number;
@@ -76,8 +80,10 @@ class Reader {
   #json = "";
   /** Whether the stream has had no piece of the request during this poll interval. */
   #isIdle = true;
+  /** The number of consecutive polls at which the request was neither in the inbox nor begun. */
+  #absences = 0;
 
-  constructor(agent: Agent, request: Ticket, savedChunks: number) {
+  constructor(agent: Agent, request: Ticket | Queued, savedChunks: number) {
     this.#agent = agent;
     this.#request = request;
     this.#page = new Page(savedChunks);
@@ -152,7 +158,18 @@ class Reader {
     } else if ((await effectStatus(this.#agent, noSpaceId(head.version))) !== "not begun") {
       return this.#fail("the chat cannot be saved, and continues when there is space again; reload it later");
     }
+    this.#absences = (await this.#isAbsent()) ? this.#absences + 1 : 0;
+    if (this.#absences >= maxAbsences)
+      return this.#fail("an operator has dropped the request; reload the chat, and send it again");
     return this.#page.notify(labelNames.unknown in labels ? labels[labelNames.question] : undefined);
+  }
+
+  /** Reports whether the request has left the inbox, although no worker has saved it. */
+  async #isAbsent(): Promise<boolean> {
+    const request = this.#request;
+    if (!("number" in request) || this.#page.saved > 0) return false;
+    // One save consumes the message and labels its version, so the inbox must be read first.
+    return !(await isInInbox(this.#agent, request.number)) && !(await this.#newestVersion());
   }
 
   /** Returns the newest version that answers the request. */
@@ -175,8 +192,9 @@ class Reader {
   }
 
   #fail(errorText: string): UIMessageChunk[] {
+    const chunks = this.#page.notify(undefined);
     this.#page.isDone = true;
-    return [{ type: "error", errorText }];
+    return [...chunks, { type: "error", errorText }];
   }
 }
 

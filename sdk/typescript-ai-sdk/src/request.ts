@@ -3,9 +3,10 @@
 
 // Takes the next request of a chat from its inbox.
 
-import type { ServeTurn } from "hawserdb";
+import { hasCode, type ServeTurn } from "hawserdb";
+import { effectStatus } from "hawserdb/adapter";
 import { toolCalls } from "./calls.js";
-import { answerId, type Command, type Input, type State, type Ticket } from "./format.js";
+import { answerId, type Command, type Input, noSpaceId, type State, type Ticket } from "./format.js";
 import { type Transcript, Unsavable } from "./transcript.js";
 
 /** Opens or refuses the next request, and reports whether it has opened one. */
@@ -20,12 +21,17 @@ export async function accept(turn: ServeTurn<State>, transcript: Transcript, log
   try {
     if (!errorText) await open(transcript, command);
   } catch (error) {
-    if (!(error instanceof Unsavable)) throw error;
+    if (!(error instanceof Unsavable) || (await isPromised(turn, error))) throw error;
     log(`a request was refused: ${error.message}`);
     errorText = "the chat cannot be saved; the worker's log has the cause";
   }
   if (errorText) await transcript.refuse(command.id, errorText);
   return !errorText;
+}
+
+/** Reports whether a request lacks only space, and its page may already show that the request continues when there is space. */
+async function isPromised({ agent }: ServeTurn<State>, { cause }: Unsavable): Promise<boolean> {
+  return hasCode(cause, "storage_full") && (await effectStatus(agent, noSpaceId(agent.head))) !== "not begun";
 }
 
 /** Returns the reason why the input does not fit the history, or `undefined` if it fits. */

@@ -14,7 +14,7 @@ const slices = /.{1,10000}/gsu; // at most 40 kB each; a streamed value may have
 /** Thrown if the changes since the last save can never be saved. The transcript has discarded them. */
 export class Unsavable extends Error {
   constructor(cause: unknown) {
-    super(`the chat cannot be saved: ${cause}`);
+    super(`the chat cannot be saved: ${cause}`, { cause });
   }
 }
 

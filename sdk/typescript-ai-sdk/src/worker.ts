@@ -21,13 +21,15 @@ const maxAttempts = 5;
 const maxFreeSteps = 50;
 const stopPause = 1000; // ms before a failed search for a stop is repeated
 
-/** The result of an approved tool call whose answer has failed, for each status of its effect. */
+/** The result of an approved tool call whose answer has ended without it, for each status of its effect. */
 const lostResults: Record<BegunCall["status"], string> = {
   done: "The call was made, but the answer failed before its result was saved. Do not repeat the call.",
   failed: "The call was not made.",
   open: "The call failed, and it is unknown whether it has taken effect.",
   unknown: "The call failed, and it is unknown whether it has taken effect.",
 };
+
+const isUnknown = ({ status }: BegunCall) => status === "unknown";
 
 /** The context of one call of `streamText`. */
 export interface ChatContext {
@@ -109,6 +111,7 @@ class Attempt<TOOLS extends ToolSet> {
     await this.#findStop(0, abortSignal);
     if (isRetry && !this.#abort.signal.aborted) {
       const begun = await this.#approved.begun();
+      if (this.#isStopped && begun.some(isUnknown)) return this.#stop(begun);
       await this.#awaitOperator(begun);
       if (this.#attempts >= maxAttempts) return this.#fail(`${maxAttempts} attempts have not finished`, begun);
       // Count the attempt first: a crash cannot count it later, and a chat that cannot be saved must not call the model.
@@ -193,9 +196,8 @@ class Attempt<TOOLS extends ToolSet> {
     this.#turn.check();
     if (this.#transcript.isBroken) throw error;
     const begun = await this.#approved.begun();
+    if (this.#isStopped && (this.#approved.pending.size === 0 || begun.some(isUnknown))) return this.#stop(begun);
     await this.#awaitOperator(begun);
-    if (this.#isStopped && this.#approved.pending.size === 0)
-      return this.#end("The user stopped the answer.", { type: "finish", finishReason: "interrupted" });
     const isFinal = error instanceof Aborted || error instanceof Unsavable;
     const isPassing = !isFinal && isTransient(error);
     if (isPassing && !isTimeout(error) && !this.#hasOutput) {
@@ -212,7 +214,7 @@ class Attempt<TOOLS extends ToolSet> {
 
   /** Throws if the outcome of a call is unknown, after it has made the wait visible. No model is called during the wait. */
   async #awaitOperator(begun: BegunCall[]): Promise<void> {
-    const unknown = begun.filter(({ status }) => status === "unknown").map(({ toolCallId }) => toolCallId);
+    const unknown = begun.filter(isUnknown).map(({ toolCallId }) => toolCallId);
     if (unknown.length === 0) return;
     if (String(unknown) !== String(this.#turn.state.open?.unknown)) {
       await this.#transcript.revert();
@@ -223,18 +225,23 @@ class Attempt<TOOLS extends ToolSet> {
     throw Object.assign(new Error(message), { transient: true });
   }
 
+  /** Ends the answer after a stop. An unknown outcome stays in the journal, where an operator can still record it. */
+  #stop(begun: BegunCall[]): Promise<void> {
+    return this.#end("The user stopped the answer.", { type: "finish", finishReason: "interrupted" }, begun);
+  }
+
   /** Ends the answer with an error. `mayBeMessage` means that the user's message may be the cause, as an unsupported file is. */
   async #fail(cause: string, begun: BegunCall[], mayBeMessage = false): Promise<void> {
     this.#chat.log(`the answer failed, and will not be retried: ${scrub(cause)}`);
-    const results = begun.map(
-      ({ toolCallId, status }): UIMessageChunk => ({ type: "tool-output-error", toolCallId, errorText: lostResults[status] }),
-    );
     const last: UIMessageChunk = { type: "error", errorText: "the answer failed; the worker's log has the cause" };
-    await this.#end("The answer failed.", last, results, mayBeMessage);
+    await this.#end("The answer failed.", last, begun, mayBeMessage);
   }
 
   /** Saves the partial answer. If that is impossible, it ends the answer after its last saved step. */
-  async #end(reason: string, last: UIMessageChunk, results: UIMessageChunk[] = [], mayBeMessage = false): Promise<void> {
+  async #end(reason: string, last: UIMessageChunk, begun: BegunCall[], mayBeMessage = false): Promise<void> {
+    const results = begun.map(
+      ({ toolCallId, status }): UIMessageChunk => ({ type: "tool-output-error", toolCallId, errorText: lostResults[status] }),
+    );
     const save = async () => {
       await this.#transcript.append(...results);
       await this.#transcript.closeParts(reason);

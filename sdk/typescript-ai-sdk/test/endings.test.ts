@@ -12,11 +12,11 @@ import { MockLanguageModelV4 } from "ai/test";
 import { type EffectOptions, Hawser } from "hawserdb";
 import { startServer } from "hawserdb/testing";
 import { z } from "zod";
-import type { State } from "../src/format.js";
+import { emptyState, noSpaceId, type State } from "../src/format.js";
 import { HawserChats, savedSteps } from "../src/index.js";
 import { eventually } from "./faults.js";
 import { finish, type ModelPart, type Prompt, streamOf, text } from "./model.js";
-import { approve, lines, load, type Page, waiting } from "./page.js";
+import { approve, dropRequest, lines, load, type Page, waiting } from "./page.js";
 
 const server = await startServer();
 after(() => server.stop());
@@ -39,6 +39,7 @@ class Application {
   /** Returns further arguments of `streamText`. */
   settings: (messages: UIMessage[]) => object = () => ({});
   note = "";
+  readonly logged: string[] = [];
 
   /** Starts the worker, and returns the chat's page. */
   start(t: TestContext): Promise<Page> {
@@ -60,7 +61,7 @@ class Application {
           ...this.settings(messages),
         });
       },
-      { signal: stop.signal, ttl: 60_000, grace: 0, log: () => {} },
+      { signal: stop.signal, ttl: 60_000, grace: 0, log: (line) => this.logged.push(line) },
     );
     t.after(() => Promise.all([stop.abort(), serving]));
     return load(this.chats, "a");
@@ -228,6 +229,57 @@ describe("a request ends", { concurrency: true }, () => {
     await eventually(async () => lines(await app.chats.messages("a")), ["one", "Done", "two", "Done"]);
     await app.continues(await load(app.chats, "a"), "one", "Done", "two", "Done");
   });
+
+  test("with an answer after the page has promised one, although there is space for a refusal earlier", async (t) => {
+    const app = new Application();
+    await app.agent.save(emptyState());
+    await app.agent.effect(noSpaceId(app.agent.head), () => {});
+    await app.limit(20_000);
+    const large = randomBytes(45_000).toString("base64");
+    const page = await load(app.chats, "a");
+    await page.sendMessage({ text: large });
+    assert.match(String(page.error), /continues when there is space/);
+    await app.start(t);
+    await eventually(() => app.logged.length > 0, true);
+    await app.hawser.call("DELETE", "limits");
+    await eventually(async () => lines(await app.chats.messages("a")).at(-1), "Done");
+  });
+
+  test("if an operator drops it, also in a page that was reloaded", async (t) => {
+    const app = new Application();
+    const page = await load(app.chats, "a");
+    const sent = page.sendMessage({ text: "one" });
+    await eventually(async () => lines(await app.chats.messages("a")), ["one"]);
+    const reloaded = await load(app.chats, "a");
+    const resumed = reloaded.resumeStream();
+    await eventually(() => reloaded.status === "ready", false);
+    await dropRequest(server.url, app.namespace, app.chats, "a");
+    await Promise.all([sent, resumed]);
+    for (const each of [page, reloaded]) assert.match(String(each.error), /an operator has dropped the request/);
+    await app.continues(await app.start(t));
+  });
+
+  for (const moment of ["during the call", "during the wait"]) {
+    test(`with an unknown outcome, after a stop ${moment}`, async (t) => {
+      const app = new Application();
+      const page = await app.start(t);
+      app.pay = async () => {
+        if (moment === "during the call") await app.chats.stop("a");
+        throw unavailable();
+      };
+      await page.sendMessage({ text: "refund" });
+      const sent = approve(page);
+      if (moment === "during the wait") {
+        await eventually(() => lines(page.messages).at(-1)?.startsWith("Did refund"), true);
+        await app.chats.stop("a");
+      }
+      await sent;
+      assert.ifError(page.error);
+      assert.deepEqual(app.calls, { respond: 2, model: 1, pay: 1 });
+      assert.deepEqual(await app.waiting(), { effect: 'refund {"order":17}' });
+      await app.continues(page, "refund", "refund: The call failed, and it is unknown whether it has taken effect.");
+    });
+  }
 
   test("without a model call after five crashes", async (t) => {
     const app = new Application();

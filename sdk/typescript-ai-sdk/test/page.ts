@@ -3,6 +3,10 @@
 
 // The class behind `useChat`, connected to the adapter without a browser.
 
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { promisify } from "node:util";
 import { Chat } from "@ai-sdk/react";
 import { DefaultChatTransport, getToolName, isToolUIPart, type UIMessage } from "ai";
 import type { Hawser } from "hawserdb";
@@ -36,6 +40,20 @@ export function lines(messages: UIMessage[]): string[] {
       const result = part.state === "output-available" ? JSON.stringify(part.output) : (part.errorText ?? part.state);
       return [`${getToolName(part)}: ${result}`];
     });
+}
+
+/** Waits for a message in a chat's inbox, and drops it with the operator's command. `url` is the address of a test node. */
+export async function dropRequest(url: string, namespace: string, chats: HawserChats, id: string): Promise<void> {
+  const agent = chats.agent(id);
+  const { number } = await agent.receive();
+  const endpoint = `127.0.0.1:${Number(new URL(url).port) - 60}`; // the node's port for gRPC
+  const folder = mkdtempSync(`${tmpdir()}/hawser-dropped-`);
+  const flags = ["--endpoints", endpoint, "--namespace", namespace, "--timeout", "2m", "--force", "--file", `${folder}/message`];
+  try {
+    await promisify(execFile)(process.env.HAWSER_BINARY || "hawser", ["message", "drop", agent.name, String(number), ...flags]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }
 
 /** Returns the items that the console lists as waiting for a person, for one agent. */

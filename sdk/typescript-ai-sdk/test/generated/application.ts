@@ -9,7 +9,7 @@ import { NotDone } from "hawserdb";
 import { z } from "zod";
 import { type ChatContext, savedSteps } from "../../src/index.js";
 import { finish, type ModelPart, type Prompt, streamOf, text } from "../model.js";
-import { type Call, type ChatPlan, results, type Step } from "./plan.js";
+import { abandoned, type Call, type ChatPlan, results, type Step } from "./plan.js";
 
 type StreamResult = ReturnType<typeof streamText<ToolSet>>;
 
@@ -35,6 +35,7 @@ export function callOf(plan: ChatPlan, id: string): Call {
 }
 
 function stepOf(plan: ChatPlan, turn: number, step: number): Step {
+  if (turn === abandoned.turn) return abandoned.step;
   const steps = plan.turns[turn]?.steps ?? [{ parts: ["text"], calls: [] }];
   return steps[Math.min(step, steps.length - 1)] as Step;
 }

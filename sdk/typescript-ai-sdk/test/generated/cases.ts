@@ -15,7 +15,7 @@ export const cases: Record<string, Plan> = {
       { onUnknown: "ask", turns: [{ steps: [calling({ tool: "pay", result: "nothing" }), answer] }] },
       { onUnknown: "ask", streamBytes: 3000, turns: [{ steps: [lookup, { parts: ["text", "image"], calls: [] }] }] },
       { onUnknown: "ask", streamBytes: 0, turns: [{ steps: [calling({ tool: "pay", result: "set", isLost: true }), answer] }] },
-      { onUnknown: "ask", turns: [{ steps: [lookup, { ...answer, failure: "timeout" }] }] },
+      { onUnknown: "ask", isAbandoned: true, turns: [{ steps: [lookup, { ...answer, failure: "timeout" }] }] },
       { onUnknown: "ask", turns: [{ steps: [{ ...answer, failure: "broken" }] }] },
       { onUnknown: "ask", turns: [{ steps: [calling({ tool: "pay", result: "error", isLost: true }), answer] }] },
     ],

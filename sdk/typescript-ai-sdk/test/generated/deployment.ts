@@ -26,7 +26,7 @@ export class Deployment {
   readonly faults: Fault[] = [];
   /** The output of the workers. */
   log = "";
-  readonly #url: string;
+  readonly url: string;
   readonly #plan: Plan;
   readonly #proxy = createServer((incoming, response) => this.#forward(incoming, response).catch(() => response.destroy()));
   /** The bytes that each chat has streamed. */
@@ -39,7 +39,7 @@ export class Deployment {
   #eventCount = 0;
 
   constructor(url: string, plan: Plan) {
-    this.#url = url;
+    this.url = url;
     this.#plan = plan;
     this.hawser = new Hawser({ url, namespace: this.namespace });
     this.chats = new HawserChats({ hawser: this.hawser });
@@ -122,8 +122,8 @@ export class Deployment {
       }
       this.#streamed[chat] = total;
     }
-    const headers = { ...incoming.headers, host: new URL(this.#url).host };
-    const onward = request(this.#url + incoming.url, { method: incoming.method, headers }, (answer) => {
+    const headers = { ...incoming.headers, host: new URL(this.url).host };
+    const onward = request(this.url + incoming.url, { method: incoming.method, headers }, (answer) => {
       answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers));
     });
     onward.on("error", () => response.destroy());

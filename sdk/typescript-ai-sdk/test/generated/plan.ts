@@ -45,6 +45,9 @@ export interface Step {
   hiccup?: "refused" | "broken";
 }
 
+/** The number of the turn that `isAbandoned` adds, and its only step. */
+export const abandoned = { turn: 99, step: { parts: [], calls: [{ tool: "pay", result: "text", isLost: true }] } as Step };
+
 export interface Turn {
   /** The model repeats the last step for as long as it is called. */
   steps: Step[];
@@ -57,6 +60,8 @@ export interface ChatPlan {
   onUnknown: "ask" | "retry";
   /** The bytes after which the chat's stream is full. */
   streamBytes?: number;
+  /** After the last turn, a payment's outcome is unknown. An operator drops the next request, and the user stops the wait. */
+  isAbandoned?: boolean;
 }
 
 export interface Fault {
@@ -104,5 +109,7 @@ export function generate(seed: number): Plan {
     return { turns, onUnknown: numbers.choose(["ask", "retry"]), streamBytes };
   });
   const kind = () => numbers.choose(["SIGKILL", "SIGKILL", "SIGTERM", "outage", "long outage"] as const);
-  return { chats, faults: some(2, () => ({ kind: kind(), event: 1 + numbers.below(50) })) };
+  const faults = some(2, () => ({ kind: kind(), event: 1 + numbers.below(50) }));
+  for (const chat of chats) chat.isAbandoned = chat.onUnknown === "ask" && numbers.below(3) === 0;
+  return { chats, faults };
 }

@@ -9,11 +9,11 @@ import { Chat } from "@ai-sdk/react";
 import { DefaultChatTransport, isToolUIPart, type UIMessage } from "ai";
 import { hasCode } from "hawserdb";
 import type { ChatContext } from "../../src/index.js";
-import { load, type Page, waiting } from "../page.js";
+import { approve, dropRequest, lines, load, type Page, waiting } from "../page.js";
 import { callOf, type Event, respond, resultOf, unfinished } from "./application.js";
 import { assertCalls, comparable } from "./compare.js";
 import { Deployment } from "./deployment.js";
-import type { ChatPlan, Plan } from "./plan.js";
+import { abandoned, type ChatPlan, type Plan } from "./plan.js";
 
 /** The time in ms after which a chat counts as hanging. */
 const timeLimit = Number(process.env.TEST_CHAT_SECONDS || 240) * 1000;
@@ -81,6 +81,26 @@ class HawserUser implements User {
     await this.#until(this.page.resumeStream(), () => false);
   }
 
+  /** Leaves a payment's outcome unknown, lets the operator drop the request of a second page, and stops the wait. */
+  async abandon(): Promise<void> {
+    const { chats, url, namespace } = this.#deployment;
+    const { id } = this.page;
+    const deadline = sleep(this.#deadline - performance.now(), undefined, { ref: false });
+    const inTime = (work: Promise<unknown>) => Promise.race([work, deadline.then(() => assert.fail("the request does not end"))]);
+    await inTime(this.page.sendMessage({ text: String(abandoned.turn) }));
+    const sent = approve(this.page);
+    while (!lines(this.page.messages).at(-1)?.startsWith("Did pay")) await inTime(sleep(50));
+    const other = await load(chats, id);
+    await inTime(Promise.all([other.sendMessage({ text: "dropped" }), dropRequest(url, namespace, chats, id)]));
+    assert.match(String(other.error), /dropped the request/);
+    await chats.stop(id);
+    await inTime(sent);
+    assert.ifError(this.page.error);
+    assert.match(String(lines(this.page.messages).at(-1)), /^pay: .* unknown whether/);
+    const made = this.#events.filter(({ type, at }) => type === "payment" && at.startsWith(`${abandoned.turn}.`));
+    assert.ok(made.length <= 1, "a payment is repeated"); // a kill may come before the payment
+  }
+
   async #until(request: Promise<void>, condition: () => boolean): Promise<void> {
     const ended = request.then(() => true);
     while (!(await Promise.race([ended, sleep(50)])) && !condition()) {
@@ -131,6 +151,7 @@ async function playChat(deployment: Deployment, plan: ChatPlan, id: string): Pro
 
     await user.wait(user.page.sendMessage({ text: String(plan.turns.length) }), plan.turns.length);
     assert.ifError(user.page.error);
+    if (plan.isAbandoned) await user.abandon();
     assert.deepEqual(comparable(await chats.messages(id)), comparable(user.page.messages));
   } finally {
     await user.page.stop();
