@@ -9,8 +9,8 @@
 
 import { createHash, type Hash, randomBytes } from "node:crypto";
 import { WorkflowWorldError } from "@workflow/errors";
-import { type Answer, type Hawser, hasCode, type Version } from "hawserdb";
-import { Remembered } from "hawserdb/adapter";
+import { type Agent, type Answer, type Hawser, hasCode, type Version } from "hawserdb";
+import { patiently, Remembered, timeFor } from "hawserdb/adapter";
 
 const contentType = "application/jsonl";
 const chainLabel = "appends"; // stores the chain with each version, so that any process can continue it
@@ -36,6 +36,7 @@ export interface Addition extends Metadata {
 /** The lines in the state of one agent. An append never loses lines that other writers add concurrently. */
 export class AppendedLines extends Remembered {
   readonly #hawser: Hawser;
+  readonly #agent: Agent;
   readonly name: string;
   // These fields describe the version that was last loaded or saved.
   #head = 0;
@@ -47,6 +48,7 @@ export class AppendedLines extends Remembered {
   constructor(hawser: Hawser, name: string) {
     super();
     this.#hawser = hawser;
+    this.#agent = hawser.agent(name);
     this.name = name;
   }
 
@@ -87,7 +89,7 @@ export class AppendedLines extends Remembered {
     const headers: Record<string, string> = this.#head > 0 ? { "If-None-Match": `"${this.#head}"` } : {};
     let answer: Answer | undefined;
     try {
-      answer = await this.#hawser.call("GET", `state/${this.name}`, { headers });
+      answer = await patiently(this.#agent, (_, wait) => this.#hawser.call("GET", `state/${this.name}`, { headers, wait }));
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
     }
@@ -120,7 +122,8 @@ export class AppendedLines extends Remembered {
         ...(base && { "Hawser-Base-Digest": base.digest, "Content-Digest": digestOf(createHash("sha256").update(body)) }),
       };
       const query = base ? { base: base.version, base_size: base.size, keep: base.size } : {};
-      const answer = await this.#hawser.call(method, `${route}/${this.name}`, { headers, query, body, write: true });
+      const wait = base ? timeFor(size) : 0; // the node checks the digest of the whole state
+      const answer = await this.#hawser.call(method, `${route}/${this.name}`, { headers, query, body, wait, write: true });
       this.#head = (answer.json() as Version).version;
       this.#seen = answer.headers.get("Hawser-Seen");
       this.#lines = lines;

@@ -10,15 +10,30 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 const pollTimeout = 5000; // ms after the last read of a run at which the message no longer counts as polling that run
 
-const globals = globalThis as Record<symbol, AsyncLocalStorage<Delivery> | undefined>;
+/** The message and the step to which some code belongs. */
+interface Scope {
+  delivery: Delivery;
+  stepId?: string;
+}
+
+const globals = globalThis as Record<symbol, AsyncLocalStorage<Scope> | undefined>;
 const contextKey = Symbol.for("@hawserdb/workflow/delivery");
 globals[contextKey] ??= new AsyncLocalStorage();
 const context = globals[contextKey];
 
 /** Returns the delivery to which the calling code belongs, unless that delivery has ended. */
 export function currentDelivery(): Delivery | undefined {
-  const delivery = context.getStore();
+  const delivery = context.getStore()?.delivery;
   return delivery?.hasEnded ? undefined : delivery;
+}
+
+/** Returns the id of the step to which the calling code belongs. */
+export const currentStepId = () => context.getStore()?.stepId;
+
+/** Assigns the calling code, and all code that it starts, to a step. The runtime calls it just before the step's function. */
+export function enterStep(stepId: string): void {
+  const delivery = currentDelivery();
+  if (delivery) context.enterWith({ delivery, stepId });
 }
 
 /** The state of a message while a handler runs it. */
@@ -27,8 +42,12 @@ export class Delivery {
   runId: string | undefined;
   /** The id of the run's secret, if the run is encrypted. */
   keyId: string | undefined;
-  /** The number of steps that have started and not ended. */
-  runningSteps = 0;
+  /** The ids of the steps that have started and not ended. */
+  readonly runningSteps = new Set<string>();
+  /** The ids of the unfinished steps that have waited for another run, in this delivery or in an interrupted one. */
+  waitingSteps = new Set<string>();
+  /** Saves the ids in `waitingSteps` with the job. It never rejects. */
+  saveWaitingSteps: (stepIds: string[]) => Promise<void> = async () => {};
   /** Aborts when the job's lock is lost, as after a stall. */
   lost: AbortSignal | undefined;
   /** Whether the World has interrupted the runtime between two steps, so that another delivery continues the run. */
@@ -53,7 +72,7 @@ export class Delivery {
   /** Calls `work` with this object as the current delivery. The delivery ends when `work` ends. */
   async run(work: () => Promise<void>): Promise<void> {
     try {
-      await context.run(this, work);
+      await context.run({ delivery: this }, work);
     } finally {
       this.hasEnded = true;
       this.#end();
@@ -61,8 +80,9 @@ export class Delivery {
   }
 
   /** Marks the message as waiting for another run, until the returned function is called. */
-  beginWait(runId: string): () => void {
+  beginWait(runId: string, stepId = currentStepId()): () => void {
     if (runId === this.runId) return () => {};
+    if (stepId && !this.waitingSteps.has(stepId)) void this.saveWaitingSteps([...this.waitingSteps.add(stepId)]);
     const wait = { runId };
     this.#waits.add(wait);
     this.#report();
@@ -70,6 +90,11 @@ export class Delivery {
       this.#waits.delete(wait);
       this.#report();
     };
+  }
+
+  /** Makes the next interruption of a step count as an attempt, unless the step waits again. */
+  async forgetWait(stepId: string): Promise<void> {
+    if (this.waitingSteps.delete(stepId)) await this.saveWaitingSteps([...this.waitingSteps]);
   }
 
   /**

@@ -20,8 +20,10 @@ const maxDelay = 10_000;
 export interface FollowerOptions {
   /** The address of the server. Default: this process's own server. */
   baseUrl: string | undefined;
-  /** The number of waiting messages from which only the messages of awaited runs are offered. */
+  /** The number of waiting messages from which each further wait pauses the runs that no message awaits. */
   maxWaiting: number;
+  /** The length of that pause in ms. */
+  pausePerWait: number;
   /** Aborts the requests to the server. */
   signal: AbortSignal;
 }
@@ -33,6 +35,7 @@ export class Follower {
   readonly #awaited = new Map<Job<Message>, string[]>();
   readonly #warnOfLimit = throttledWarning();
   readonly #warnOfRefusal = throttledWarning();
+  #pausedUntil = 0;
   #deferrals = 0; // the number of deferred jobs since the server last ran a job
 
   constructor(options: FollowerOptions) {
@@ -43,11 +46,7 @@ export class Follower {
   async offer(name: string, job: Job<Message>, beginWaiting: () => () => void): Promise<number | undefined> {
     const { queueName, message } = job.payload;
     const runId = runIdOf(message);
-    if (runId && !this.#admits(runId)) {
-      const limit = this.#options.maxWaiting;
-      this.#warnOfLimit(`${limit} messages wait for other runs, so this server runs only the awaited runs; add servers`);
-      return this.#defer();
-    }
+    if (runId && this.#isFull && performance.now() < this.#pausedUntil && !this.#isAwaited(runId)) return this.#defer();
     const url = createWorkflowUrl(this.#options.baseUrl ?? (await ownUrl()), { type: "flow" });
     const body: JobRequest = { [job.topic ? "pinnedJob" : "job"]: name, queueName, runId, readsWaits: true };
     const answer = await post(url, body, this.#options.signal);
@@ -67,9 +66,24 @@ export class Follower {
     return undefined;
   }
 
-  /** Reports whether a message of a run may begin. At the limit, the awaited runs must still run, or no wait would end. */
-  #admits(runId: string): boolean {
-    return this.#awaited.size < this.#options.maxWaiting || [...this.#awaited.values()].some((runIds) => runIds.includes(runId));
+  get #isFull(): boolean {
+    return this.#awaited.size >= this.#options.maxWaiting;
+  }
+
+  #isAwaited(runId: string): boolean {
+    return [...this.#awaited.values()].some((runIds) => runIds.includes(runId));
+  }
+
+  /**
+   * Limits the rate of new waits above `maxWaiting`. A fixed limit could deadlock, because an awaited
+   * run may need any other run, for example to resume its hook.
+   */
+  #paceWaits(): void {
+    const { maxWaiting, pausePerWait } = this.#options;
+    if (!this.#isFull) return;
+    const isFirst = this.#awaited.size === maxWaiting;
+    this.#pausedUntil = Math.max(isFirst ? 0 : this.#pausedUntil, performance.now()) + pausePerWait;
+    this.#warnOfLimit(`${this.#awaited.size} messages wait for other runs, so this server delays new runs; add servers`);
   }
 
   /** Returns the delay of a job that cannot run now. The delay grows with the number of such jobs, to spare the cluster. */
@@ -80,9 +94,12 @@ export class Follower {
   /** Reads the lines of a streamed response, and frees the job's slot while they name a run. */
   async #followWaits(job: Job<Message>, answer: IncomingMessage, beginWaiting: () => () => void): Promise<void> {
     let endWaiting: (() => void) | undefined;
+    let hasWaited = false;
     const update = (runIds: string[]) => {
       if (runIds.length > 0) {
         this.#awaited.set(job, runIds);
+        if (!hasWaited) this.#paceWaits(); // the reader of a stream waits again for each chunk
+        hasWaited = true;
         endWaiting ??= beginWaiting();
       } else {
         this.#awaited.delete(job);

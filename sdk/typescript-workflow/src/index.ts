@@ -13,7 +13,7 @@ import { Hawser } from "hawserdb";
 import { optionsOf } from "hawserdb/adapter";
 import { Jobs } from "hawserdb/records";
 import { Catalog } from "./catalog.js";
-import { currentDelivery } from "./delivery.js";
+import { currentDelivery, enterStep } from "./delivery.js";
 import { Deployments, deploymentProblem } from "./deployments.js";
 import { logRetry, pause, translated } from "./errors.js";
 import { Follower } from "./follower.js";
@@ -25,7 +25,8 @@ import { createStorage } from "./storage.js";
 import { createStreams } from "./streams.js";
 import { awaitable } from "./waits.js";
 
-const minWaiting = 500; // messages that may wait for other runs, unless the concurrency is higher
+const minWaiting = 500; // messages that may wait for other runs at once, unless the concurrency is higher
+const pausePerWait = 1000; // ms; above that number, one further message per second may begin to wait
 const retryPause = 5000; // ms after an error of a background task
 const repairInterval = 3_600_000;
 
@@ -100,7 +101,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
   async function start(): Promise<void> {
     if (closing.aborted) return;
     if (!named && process.env.NODE_ENV === "production") console.warn(unnamedWarning);
-    const follower = new Follower({ baseUrl, maxWaiting: Math.max(minWaiting, concurrency), signal: closed });
+    const follower = new Follower({ baseUrl, maxWaiting: Math.max(minWaiting, concurrency), pausePerWait, signal: closed });
     const following = jobs.follow((...args) => follower.offer(...args), closing);
     shutdown.track(following);
     const register = async () => (deployment === defaultDeployment ? undefined : deployments.register(deployment));
@@ -142,7 +143,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
     steps: translated(steps),
     events: translated(protectingSteps(events, shutdown)),
     hooks: translated(hooks),
-    streams: translated(createStreams(hawser, prefix, closed)),
+    streams: translated(createStreams(hawser, prefix, { keys, keyIdOfRun }, closed)),
     ...translated({
       ...queue,
       resolveLatestDeploymentId: async () => (await deployments.latest()) ?? deployment,
@@ -152,6 +153,7 @@ export function createWorld(options: WorldOptions = {}): World & Required<Pick<W
       },
     }),
     createQueueHandler,
+    telemetry: { recordStepExecution: enterStep },
     start() {
       started ??= start();
       return started;

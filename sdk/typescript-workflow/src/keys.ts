@@ -3,11 +3,21 @@
 
 // The secrets from which the encryption key of each run is derived.
 
-import { hkdfSync } from "node:crypto";
+import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { WorkflowWorldError } from "@workflow/errors";
 
 const keyIdField = "hawserKeyId";
+const cipher = "aes-256-gcm";
+const nonceSize = 12;
+const tagSize = 16;
+
+/** An encrypted chunk of a stream. */
+export interface Sealed {
+  keyId: string;
+  /** The nonce, the ciphertext and the authentication tag. */
+  data: Uint8Array;
+}
 
 /** The field `executionContext` of a run. */
 export type ExecutionContext = Record<string, unknown> | undefined;
@@ -37,9 +47,35 @@ export class Keys {
 
   /** Returns a run's key. If the secret is unknown, it reads the file again, and then throws a retryable error. */
   keyOf(runId: string, keyId: string): Uint8Array {
+    return this.#derive(keyId, `run ${runId}`);
+  }
+
+  /** Encrypts a chunk of a stream. It throws as `keyOf` does. */
+  seal(stream: string, keyId: string, chunk: Uint8Array): Sealed {
+    const nonce = randomBytes(nonceSize);
+    const encryption = createCipheriv(cipher, this.#streamKey(stream, keyId), nonce);
+    return { keyId, data: Buffer.concat([nonce, encryption.update(chunk), encryption.final(), encryption.getAuthTag()]) };
+  }
+
+  /** Reverses `seal`. It also throws if the chunk was changed, or belongs to another stream. */
+  open(stream: string, { keyId, data }: Sealed): Uint8Array {
+    const key = this.#streamKey(stream, keyId);
+    try {
+      const decryption = createDecipheriv(cipher, key, data.subarray(0, nonceSize)).setAuthTag(data.subarray(-tagSize));
+      return new Uint8Array(Buffer.concat([decryption.update(data.subarray(nonceSize, -tagSize)), decryption.final()]));
+    } catch (cause) {
+      throw new WorkflowWorldError(`a chunk of the stream ${stream} is damaged, or was copied from another stream`, { cause });
+    }
+  }
+
+  #streamKey(stream: string, keyId: string): Uint8Array {
+    return this.#derive(keyId, `stream ${createHash("sha256").update(stream).digest("hex")}`); // HKDF limits the purpose's size
+  }
+
+  #derive(keyId: string, purpose: string): Uint8Array {
     if (!this.#secrets.has(keyId)) this.#read();
     const secret = this.#secrets.get(keyId);
-    if (secret) return derive(secret, `run ${runId}`, 32);
+    if (secret) return derive(secret, purpose, 32);
     const file = this.#file ?? "the file that $HAWSER_WORKFLOW_KEY_FILE names";
     throw new WorkflowWorldError(`this process lacks the secret with the id ${keyId}; add that secret to ${file}`, {
       status: 503,

@@ -9,7 +9,7 @@
 import { WorkflowWorldError } from "@workflow/errors";
 import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/world";
 import { type Hawser, hasCode } from "hawserdb";
-import { decodeRow, type Job, type Jobs } from "hawserdb/records";
+import { decodeRow, type Job, type Jobs, type Work } from "hawserdb/records";
 import { currentDelivery, Delivery } from "./delivery.js";
 import { deploymentProblem } from "./deployments.js";
 import { logRetry } from "./errors.js";
@@ -52,6 +52,12 @@ export interface QueueContext {
   shutdown: Shutdown;
 }
 
+/** What the deliveries of one queue share. */
+interface DeliveryContext extends QueueContext {
+  /** Maps the name of each job that this process is running to its delivery. */
+  running: Map<string, Delivery>;
+}
+
 /** The reason why another server must run a job. */
 class Refusal extends Error {}
 
@@ -64,6 +70,7 @@ export const runIdOf = (message: QueuePayload) => ("__healthCheck" in message ? 
 /** Returns a queue that keeps its messages as jobs. */
 export function createQueue(context: QueueContext): Queue {
   const { deployment, jobs, keys } = context;
+  const running = new Map<string, Delivery>();
   return {
     getDeploymentId: async () => deployment,
     async queue(queueName, given, { idempotencyKey, delaySeconds = 0, deploymentId = deployment } = {}) {
@@ -87,7 +94,7 @@ export function createQueue(context: QueueContext): Queue {
       if (!jobs.covers(name) || !String(body.queueName).startsWith(queuePrefix)) {
         return new Response(`this route accepts only jobs from the queues ${queuePrefix}*`, { status: 400 });
       }
-      return respond(Boolean(body.readsWaits), (delivery) => deliver(context, name, delivery, handler));
+      return respond(Boolean(body.readsWaits), (delivery) => deliver({ ...context, running }, name, delivery, handler));
     },
   };
 }
@@ -140,8 +147,8 @@ function respond(readsWaits: boolean, work: (delivery: Delivery) => Promise<void
 type Handler = Parameters<Queue["createQueueHandler"]>[1];
 
 /** Runs a job if it is due and not locked. It throws a `Refusal` if this server must not run the job. */
-async function deliver(context: QueueContext, name: string, delivery: Delivery, handler: Handler): Promise<void> {
-  const { hawser, prefix, deployment, jobs, keys, shutdown } = context;
+async function deliver(context: DeliveryContext, name: string, delivery: Delivery, handler: Handler): Promise<void> {
+  const { hawser, prefix, deployment, jobs, keys, shutdown, running } = context;
   if (shutdown.closing.aborted) throw new Refusal("the server is closing");
   shutdown.track(delivery.ended);
   const newestRun = async () => (delivery.runId ? newestOf(hawser, runNameOf(prefix, delivery.runId)) : undefined);
@@ -155,6 +162,12 @@ async function deliver(context: QueueContext, name: string, delivery: Delivery, 
       );
     }
     if ("__healthCheck" in message) return;
+    // The runtime would make such a message wait for the running step, in a slot that an awaited run may need.
+    const isRunningStep = ({ runId, runningSteps }: Delivery) =>
+      runId === message.runId && runningSteps.has(message.stepId ?? "");
+    if (running.has(name) || (message.stepId && [...running.values()].some(isRunningStep))) {
+      throw new Refusal(`this server is still running the same step of run ${message.runId}`);
+    }
     delivery.runId = message.runId;
     const run = await newestRun();
     isOver = hasEnded(run);
@@ -166,9 +179,12 @@ async function deliver(context: QueueContext, name: string, delivery: Delivery, 
     }
   }
 
-  async function work({ id, attempt, payload }: Job<Message>, lost: AbortSignal): Promise<number | undefined> {
-    const { message, queueName } = payload;
+  const work: Work<Message> = async ({ id, attempt: counted, payload: { message, queueName }, waits }, lost, setWaits) => {
     delivery.lost = lost;
+    delivery.waitingSteps = new Set(waits);
+    delivery.saveWaitingSteps = setWaits;
+    const attempt = waits ? Math.max(counted, 2) : counted; // the runtime must not repeat a step with `maxRetries = 0`
+    running.set(name, delivery);
     let result: unknown;
     try {
       // The runtime would begin the first step of a cancelled run before it reads the run.
@@ -176,12 +192,14 @@ async function deliver(context: QueueContext, name: string, delivery: Delivery, 
     } catch (error) {
       if (delivery.isHandedOver) return handoverDelay;
       throw error;
+    } finally {
+      running.delete(name);
     }
     const { timeoutSeconds } = (result ?? {}) as { timeoutSeconds?: number };
     if (typeof timeoutSeconds === "number") return 1000 * timeoutSeconds;
     if (delivery.runId && (isOver || hasEnded(await newestRun()))) await deleteJobs(hawser, prefix, delivery.runId, name);
     return undefined;
-  }
+  };
 
   await jobs.take(name, work, check);
 }

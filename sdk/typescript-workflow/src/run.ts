@@ -22,6 +22,12 @@ import { AppendedLines } from "./appends.js";
 import { Log } from "./log.js";
 import { metadataOf } from "./metadata.js";
 
+/** The runtime's parameters for a new event, and those of this World. */
+export interface RecordParams extends CreateEventParams {
+  /** Whether a `step_started` continues an interrupted wait. It then adds no event if the step is running. */
+  continuesWait?: boolean;
+}
+
 /** The events of one run. */
 export class Run extends AppendedLines {
   readonly #prefix: string;
@@ -55,14 +61,15 @@ export class Run extends AppendedLines {
    * Appends the events of a request. `conflictingRun` is the run, if any, that already holds the token of
    * the hook to create.
    */
-  async record(runId: string, request: AnyEventRequest, params: CreateEventParams, conflictingRun?: string) {
+  async record(runId: string, request: AnyEventRequest, params: RecordParams, conflictingRun?: string) {
     let result: EventResult = {};
     let freed: Hook[] = [];
     await this.append((before) => {
       const log = this.#logOf(runId, before);
       const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
       const repeated = log.resumes.get(resumeId ?? "");
-      const accepted: object[] = repeated ? [] : log.accept(runId, request);
+      const isContinued = params.continuesWait && !log.isOver && log.steps.get(request.correlationId ?? "")?.status === "running";
+      const accepted: object[] = repeated || isContinued ? [] : log.accept(runId, request);
       if (conflictingRun && request.eventType === "hook_created") {
         accepted[0] = {
           ...request,

@@ -8,6 +8,7 @@ import { WorkflowWorldError } from "@workflow/errors";
 import type { AnyEventRequest, CreateEventParams, EventResult, Storage } from "@workflow/world";
 import { currentDelivery, type Delivery } from "./delivery.js";
 import { pause, throughOutages } from "./errors.js";
+import type { RecordParams } from "./run.js";
 
 const maxTimer = 2 ** 31 - 1;
 
@@ -52,9 +53,12 @@ export class Shutdown {
  * interrupt one of them. A closing World therefore ends the message between two steps, when the runtime
  * reads the log. Refusing `step_started` would be too late, because the runtime may run a step before that call.
  * A message that has lost its lock ends in the same way, or two servers would run all further steps.
+ *
+ * The runtime fails a step whose log has too many starts. A wait for another run may outlast any number of
+ * restarts, so the start that continues an interrupted wait is not recorded.
  */
 export function protectingSteps(events: Storage["events"], shutdown: Shutdown): Storage["events"] {
-  const record = events.create as (runId: string | null, request: AnyEventRequest, params?: object) => Promise<EventResult>;
+  const record = events.create as (runId: string | null, request: AnyEventRequest, params?: RecordParams) => Promise<EventResult>;
   const deliveryOf = (runId: string | null) => {
     const delivery = currentDelivery();
     if (delivery) shutdown.track(delivery.ended);
@@ -66,27 +70,38 @@ export function protectingSteps(events: Storage["events"], shutdown: Shutdown): 
     const delivery = deliveryOf(runId);
     const save = () => record(runId, request, params);
     if (!delivery) return save();
-    if (!["step_completed", "step_failed", "step_retrying"].includes(request.eventType)) {
-      const result = await save();
-      if (request.eventType === "step_started") delivery.runningSteps++;
+    const { eventType, correlationId: stepId = "" } = request;
+    if (eventType === "step_started") {
+      // A step may begin to wait before its first start is recorded, but that start has an input.
+      const continuesWait = delivery.waitingSteps.has(stepId) && request.eventData?.input === undefined;
+      const result = await record(runId, request, { ...params, continuesWait });
+      delivery.runningSteps.add(stepId);
+      if (continuesWait) await delivery.forgetWait(stepId);
       return result;
     }
+    if (!["step_completed", "step_failed", "step_retrying"].includes(eventType)) return save();
     try {
-      const result = await (request.eventType === "step_retrying" ? save() : throughOutages(save, shutdown.closed));
+      // The end of the grace period fails the readers of streams, which is no error of the step.
+      if (eventType !== "step_completed" && shutdown.closed.aborted && delivery.waitingSteps.has(stepId)) handOver(delivery);
+      const result = await (eventType === "step_retrying" ? save() : throughOutages(save, shutdown.closed));
+      await delivery.forgetWait(stepId);
       const { events: _events, cursor: _cursor, hasMore: _hasMore, ...withoutLog } = result;
       return mustEnd(delivery) ? withoutLog : result; // without the new events, the runtime calls `list`
     } finally {
-      delivery.runningSteps = Math.max(delivery.runningSteps - 1, 0);
+      delivery.runningSteps.delete(stepId);
     }
   }
 
   const list: Storage["events"]["list"] = async (params) => {
     const delivery = deliveryOf(params.runId);
-    if (delivery?.runningSteps === 0 && mustEnd(delivery)) {
-      delivery.isHandedOver = true;
-      throw new WorkflowWorldError("this server is closing or has stalled, so it hands the run over", { status: 503 });
-    }
+    if (delivery?.runningSteps.size === 0 && mustEnd(delivery)) handOver(delivery);
     return events.list(params);
   };
   return { ...events, create, list } as Storage["events"];
+}
+
+/** Throws the error with which the runtime ends a message, so that another delivery continues it. */
+function handOver(delivery: Delivery): never {
+  delivery.isHandedOver = true;
+  throw new WorkflowWorldError("this server is closing or has stalled, so it hands the run over", { status: 503 });
 }

@@ -8,7 +8,6 @@ import { randomInt } from "node:crypto";
 import { HookNotFoundError, WorkflowRunNotFoundError, WorkflowWorldError } from "@workflow/errors";
 import {
   type AnyEventRequest,
-  type CreateEventParams,
   type Event,
   type EventResult,
   type EventsResolveData,
@@ -26,7 +25,7 @@ import type { Catalog, RunQuery } from "./catalog.js";
 import type { Keys } from "./keys.js";
 import { Log } from "./log.js";
 import { deleteJobsOfEndedRun } from "./queue.js";
-import { eventOf, Run } from "./run.js";
+import { eventOf, type RecordParams, Run } from "./run.js";
 import { renewStreams } from "./streams.js";
 
 type Params = { resolveData?: EventsResolveData; pagination?: PaginationOptions };
@@ -63,7 +62,7 @@ export function createStorage(
     return conflictingRun;
   }
 
-  async function create(id: string | null, given: AnyEventRequest, params: CreateEventParams = {}): Promise<EventResult> {
+  async function create(id: string | null, given: AnyEventRequest, params: RecordParams = {}): Promise<EventResult> {
     const runId = id || newRunId();
     let request = given;
     if (given.eventType === "run_created") {

@@ -4,25 +4,40 @@
 // A stream is stored as a series of pages, so that the cost of a write does not grow with the
 // stream. Each page is stored in an agent that is named after the index of the page's first chunk.
 // A page has one row per chunk, and a null row marks the end of the stream.
+//
+// The runtime encrypts streamed values, but not byte streams. A World cannot tell the two apart, so
+// it encrypts all chunks of an encrypted run.
 
 import { createHash } from "node:crypto";
 import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
 import { Lines, nameOf, Rows } from "hawserdb/records";
-import { currentDelivery } from "./delivery.js";
+import { currentDelivery, currentStepId } from "./delivery.js";
+import type { Keys, Sealed } from "./keys.js";
 import { expiringWith } from "./metadata.js";
 
 const renewalsAtOnce = 8;
+const healthCheck = "__health_check__"; // begins the name of a stream without payloads, which a process without keys may read
 
-type Page = (Uint8Array | null)[];
+type Chunk = Uint8Array | Sealed;
+type Page = (Chunk | null)[];
+
+/** The secrets with which streams are encrypted. */
+export interface Encryption {
+  keys: Keys;
+  /** Returns the id of a run's secret, or `undefined` if the run is not encrypted. */
+  keyIdOfRun(runId: string): Promise<string | undefined>;
+}
+
+const isSealed = (chunk: Chunk): chunk is Sealed => "keyId" in chunk;
+const sizeOf = (chunk: Chunk | null) => (chunk ? (isSealed(chunk) ? chunk.data : chunk).length : 0);
 
 /**
  * Reports whether a page is full. A full page never changes, and the next chunk begins the next
  * page.
  */
-const isFull = (page: Page) =>
-  page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
+const isFull = (page: Page) => page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + sizeOf(chunk), 0) >= 32 << 10;
 
 /**
  * Returns the name prefix of the agents that store a stream's pages. If the stream's name is too
@@ -36,6 +51,8 @@ function pagesOf(prefix: string, name: string): string {
 class Stream extends Remembered {
   readonly #hawser: Hawser;
   readonly prefix: string;
+  /** The secret of the stream's run, once it has been looked up. */
+  secret: { keyId: string | undefined } | undefined;
   #last: number | undefined; // the index at which the stream's last page begins, as far as this object knows
 
   constructor(hawser: Hawser, prefix: string) {
@@ -44,7 +61,7 @@ class Stream extends Remembered {
     this.prefix = prefix;
   }
 
-  get #pages(): Rows<Uint8Array | null> {
+  get #pages(): Rows<Page[number]> {
     return new Rows(this.#hawser, this.prefix);
   }
 
@@ -75,11 +92,12 @@ class Stream extends Remembered {
   }
 
   /**
-   * Appends chunks atomically, unless the stream is closed. `begin` is called before the first
-   * chunk is saved.
+   * Appends the chunks that `encode` returns atomically, unless the stream is closed. `begin` is
+   * called before the first chunk is saved.
    */
-  append(chunks: Page, labels: Record<string, string>, begin: () => Promise<void>): Promise<void> {
+  append(encode: () => Promise<Page>, labels: Record<string, string>, begin: () => Promise<void>): Promise<void> {
     return this.inTurn(async () => {
+      const chunks = await encode();
       this.#last ??= await this.pageOf();
       for (let first = -1; first !== this.#last; ) {
         first = this.#last;
@@ -115,17 +133,25 @@ export async function renewStreams(hawser: Hawser, prefix: string, runId: string
 }
 
 /** Returns the streams below a prefix. Their readers end when the signal aborts. */
-export function createStreams(hawser: Hawser, prefix: string, signal: AbortSignal): Streamer["streams"] {
+export function createStreams(hawser: Hawser, prefix: string, encryption: Encryption, signal: AbortSignal): Streamer["streams"] {
+  const { keys, keyIdOfRun } = encryption;
   const names = new Rows<string>(hawser, `${prefix}/streams`);
   const recent = new Recent((pages) => new Stream(hawser, pages));
   const streamOf = (name: string) => recent.get(pagesOf(`${prefix}/chunks`, name));
+  const opened = (name: string, chunk: Chunk) => (isSealed(chunk) ? keys.open(name, chunk) : chunk);
+
   async function append(runId: string, name: string, chunks: (string | Uint8Array | null)[]): Promise<void> {
+    const stream = streamOf(name);
+    async function encode(): Promise<Page> {
+      stream.secret ??= { keyId: name.startsWith(healthCheck) ? undefined : await keyIdOfRun(runId) };
+      const { keyId } = stream.secret;
+      const plain = chunks.map((chunk) => (typeof chunk === "string" ? new TextEncoder().encode(chunk) : chunk));
+      return plain.map((chunk) => (chunk && keyId ? keys.seal(name, keyId, chunk) : chunk));
+    }
     const labels = expiringWith(prefix, runId);
-    await streamOf(name).append(
-      chunks.map((chunk) => (typeof chunk === "string" ? new TextEncoder().encode(chunk) : chunk)),
-      labels,
-      () => new Rows<string>(hawser, `${prefix}/streams`, () => labels).change(runId, (known) => [...new Set([...known, name])]),
-    );
+    const register = () =>
+      new Rows<string>(hawser, `${prefix}/streams`, () => labels).change(runId, (known) => [...new Set([...known, name])]);
+    await stream.append(encode, labels, register);
   }
   async function getInfo(_runId: string, name: string) {
     const { end, done } = await streamOf(name).read(await streamOf(name).pageOf());
@@ -139,14 +165,14 @@ export function createStreams(hawser: Hawser, prefix: string, signal: AbortSigna
     getInfo,
     async getChunks(_runId, name, { cursor, limit = 100 } = {}) {
       const from = Number(cursor ?? 0);
-      const chunks: Uint8Array[] = [];
+      const chunks: Chunk[] = [];
       let found = { next: await streamOf(name).pageOf(from), more: true, done: false };
       while (found.more && chunks.length <= limit) {
         const page = await streamOf(name).read(found.next, Math.max(from, found.next));
         chunks.push(...page.chunks);
         found = page;
       }
-      const data = chunks.slice(0, limit).map((chunk, i) => ({ index: from + i, data: chunk }));
+      const data = chunks.slice(0, limit).map((chunk, i) => ({ index: from + i, data: opened(name, chunk) }));
       const hasMore = chunks.length > limit;
       return {
         data,
@@ -160,19 +186,19 @@ export function createStreams(hawser: Hawser, prefix: string, signal: AbortSigna
       let index = start < 0 ? Math.max((await getInfo(runId, name)).tailIndex + 1 + start, 0) : start;
       let first = await stream.pageOf(index);
       const cancelled = new AbortController();
-      const delivery = currentDelivery();
+      const [delivery, stepId] = [currentDelivery(), currentStepId()];
       let saves: Watch | undefined;
       async function pull(reader: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
         while (!cancelled.signal.aborted) {
           const { chunks, done, more, end, next } = await stream.read(first, index);
           [first, index] = [next, Math.max(index, end)];
-          for (const chunk of chunks) reader.enqueue(chunk);
+          for (const chunk of chunks) reader.enqueue(opened(name, chunk));
           if (done) cancelled.abort();
           if (done) return reader.close();
           if (chunks.length > 0) return;
           if (more) continue;
           signal.throwIfAborted();
-          if (saves) await saves.next().finally(delivery?.beginWait(runId));
+          if (saves) await saves.next().finally(delivery?.beginWait(runId, stepId));
           else saves = await hawser.watch({ prefix: stream.prefix, signal: AbortSignal.any([signal, cancelled.signal]) });
         }
       }

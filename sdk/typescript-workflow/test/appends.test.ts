@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
-import { Hawser } from "hawserdb";
+import { Hawser, HawserError } from "hawserdb";
 import { AppendedLines } from "../src/appends.js";
 import { begin, bytes, hawser, relayTo, worldOf, write } from "./harness.js";
 
@@ -60,6 +60,22 @@ test("lines that exceed the size of an append are saved", async () => {
   const lines = [1, 3, 2, 9, 1].map((mebibytes, i) => String(i).repeat(mebibytes << 20));
   for (const line of lines) await add(writer, line);
   assert.ok((await stored("large")).join() === lines.join());
+});
+
+test("an append and a read of a large state give the node time for the whole state", async (t) => {
+  const client = new Hawser(hawser.url);
+  const writer = new AppendedLines(client, "slow");
+  await add(writer, "x".repeat(5 << 20));
+  const call = t.mock.method(client, "call");
+  await add(writer, "short");
+  const timeout = Object.assign(Object.create(HawserError.prototype), { code: "unavailable", reasonCode: "timeout" });
+  call.mock.mockImplementationOnce(() => Promise.reject(timeout));
+  assert.equal((await new AppendedLines(client, "slow").read()).length, 2);
+  const waits = call.mock.calls.map(({ arguments: [, path, options] }) => `${path} ${options?.wait}`);
+  assert.deepEqual(
+    waits.filter((wait) => !wait.startsWith("agents/")),
+    ["append/slow 1000", "state/slow 0", "state/slow 1000"],
+  );
 });
 
 test("an append whose response is lost is saved once", async () => {

@@ -6,8 +6,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
-import { begin, bytes, listen, namesBelow, queueName, until, type World, worldOf, write } from "./harness.js";
+import { begin, bytes, hawser, listen, namesBelow, queueName, until, type World, worldOf, write } from "./harness.js";
 
 const folder = mkdtempSync(`${tmpdir()}/hawser-keys-`);
 after(() => rmSync(folder, { recursive: true }));
@@ -88,6 +89,35 @@ test("a server without a run's secret leaves the run waiting, until the secret i
   appendFileSync(`${folder}/server`, `\n${newSecret}`);
   await until(async () => (await namesBelow("missing/queue")).length === 0);
   assert.deepEqual(handled.sort(), expected);
+});
+
+test("the chunks of an encrypted run's streams are encrypted, also before the run exists", async () => {
+  const writer = await withKeys("writer", oldSecret, () => worldOf("bytes"));
+  const reader = await withKeys("reader", `${newSecret}\n${oldSecret}`, () => worldOf("bytes"));
+  const keyless = worldOf("bytes");
+  const read = async (world: World, name: string) => text((await world.streams.get("run", name)) as never);
+  const isStoredPlain = async (name: string, chunk: string) =>
+    new TextDecoder().decode(await hawser.agent(`bytes/chunks/${name}/0`).load<Uint8Array>()).includes(btoa(chunk));
+
+  await writer.streams.write("run", "body", "card ");
+  await create(writer, "run", true);
+  const long = "4".repeat(40_000); // fills the page
+  await reader.streams.writeMulti?.("run", "body", [long, ""]);
+  await assert.rejects(keyless.streams.write("run", "body", "plain"), { status: 503, message: /lacks the secret/ });
+  await writer.streams.write("run", "body", " end");
+  await writer.streams.close("run", "body");
+  assert.deepEqual([await isStoredPlain("body", "card "), await isStoredPlain("body", "444444")], [false, false]);
+  assert.equal(await read(reader, "body"), `card ${long} end`);
+  const { data } = await writer.streams.getChunks("run", "body", { cursor: "3" });
+  assert.deepEqual(data, [{ index: 3, data: new TextEncoder().encode(" end") }]);
+  await assert.rejects(read(keyless, "body"), { message: /lacks the secret/ });
+  await hawser.agent("bytes/chunks/body/0").fork("bytes/chunks/copy/0");
+  await assert.rejects(read(reader, "copy"), { message: /copied from another stream/ });
+
+  await create(keyless, "plain", false);
+  await writer.streams.write("plain", "open", "card ");
+  await writer.streams.write("wrun_hc_1", "__health_check__1", "healthy");
+  assert.deepEqual([await isStoredPlain("open", "card "), await isStoredPlain("__health_check__1", "healthy")], [true, true]);
 });
 
 test("an invalid key file is refused, and the error contains no secret", async () => {

@@ -62,7 +62,7 @@ for (const [way, wait] of Object.entries(ways)) {
   });
 }
 
-test("at the limit of waits, the awaited runs still run, and no other run begins", async (t) => {
+test("at the limit of waits, the awaited runs still run, and other runs pause", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   let [waiting, most] = [0, 0];
   const wait = async (world: World, child: string) => {
@@ -73,7 +73,7 @@ test("at the limit of waits, the awaited runs still run, and no other run begins
   await queueParents("limit", 4);
   const { baseUrl } = await listen(t, "limit", family(wait));
   const stop = new AbortController();
-  const follower = new Follower({ baseUrl, maxWaiting: 2, signal: stop.signal });
+  const follower = new Follower({ baseUrl, maxWaiting: 2, pausePerWait: 600_000, signal: stop.signal });
   const jobs = new Jobs<Message>(hawser, "limit/queue", { concurrency: 1, onError: assert.ifError });
   const following = jobs.follow((...args) => follower.offer(...args), stop.signal);
   await until(async () => (await completed("limit")) === 8 && (await namesBelow("limit/queue")).length === 0, 120);
@@ -81,6 +81,27 @@ test("at the limit of waits, the awaited runs still run, and no other run begins
   await following;
   assert.equal(most, 2);
   assert.match(warn.mock.calls[0]?.arguments[0], /2 messages wait for other runs/);
+});
+
+test("above the limit of waits, a run that the awaited runs need still gets its turn", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const parents = 4;
+  // The children wait without a message, as for a hook, until a run that no message awaits completes them.
+  const handle: Handle = async (runId, world) => {
+    if (runId === "approver") {
+      for (let i = 0; i < parents; i++) await write(world, `child of parent ${i}`, "run_completed", undefined, { output: bytes });
+    } else await ways.waiting?.(world, await begin(world, `child of ${runId}`));
+  };
+  await queueParents("above", parents);
+  const { baseUrl, world } = await listen(t, "above", handle);
+  const stop = new AbortController();
+  const follower = new Follower({ baseUrl, maxWaiting: 2, pausePerWait: 50, signal: stop.signal });
+  const jobs = new Jobs<Message>(hawser, "above/queue", { concurrency: 1, onError: () => {} });
+  const following = jobs.follow((...args) => follower.offer(...args), stop.signal);
+  t.after(() => Promise.all([stop.abort(), following]));
+  await until(async () => (await namesBelow("above/runs")).length === 2 * parents, 120);
+  await world.queue(queueName, { runId: await begin(world, "approver") });
+  await until(async () => (await namesBelow("above/queue")).length === 0, 120);
 });
 
 test("a message keeps its slot if it only reads another run once, or reads an ended run", async (t) => {
