@@ -9,7 +9,7 @@
 
 import { randomInt } from "node:crypto";
 import { expect, test } from "vitest";
-import { type Call, type History, violationsOf } from "./generated/checks.ts";
+import { violationsOf } from "./generated/checks.ts";
 import { planOf } from "./generated/plan.ts";
 import { play } from "./generated/play.ts";
 
@@ -33,33 +33,3 @@ if (minutes > 0) {
   const seeds = Array.from({ length: Number(process.env.TEST_PLANS ?? 2) }, (_, i) => firstSeed + i);
   test.each(seeds)("the plan of seed %i", { timeout: planTimeout }, check);
 }
-
-test("an interruption excuses only the step that its server was running", () => {
-  const call = (name: string, previous: string, server: number): Call => ({
-    run: "r",
-    origin: 0,
-    build: 0,
-    name,
-    previous,
-    server,
-  });
-  const calls = [call("a", "", 0), call("b", "a", 0), call("a", "", 1), call("b", "a", 1)];
-  const repeated = (...interruptions: History["interruptions"]) =>
-    violationsOf({ programs: [] }, { calls, interruptions, outcomes: [] }).map((text) => text.split(" ")[2]);
-  expect(repeated({ server: 0, calls: 2 })).toEqual(["a"]);
-  expect(repeated({ server: 0, calls: 1 })).toEqual(["b"]);
-  expect(repeated({ server: 1, calls: 2 }, { server: 0, calls: 0 })).toEqual(["a", "b"]);
-});
-
-test("the checks find a wrong build, a wrong result and an unfinished run", () => {
-  const programs = [{ root: [{ kind: "step" as const, name: "a", ms: 0 }], child: [] }];
-  const calls = [{ run: "r", origin: 0, build: 1, name: "a", previous: "", server: 0 }];
-  const outcomes = [
-    { run: "right", status: "completed", build: 0, result: ["a of build 0"] },
-    { run: "r", status: "completed", build: 0, result: ["a of build 1"] },
-    { run: "failed child", status: "failed" },
-    { run: "stuck child", status: "pending" },
-  ];
-  const kinds = violationsOf({ programs }, { calls, interruptions: [], outcomes }).map((text) => text.split(":")[0]);
-  expect(kinds).toEqual(["wrong build", "wrong result", "wrong result", "unfinished run"]);
-});

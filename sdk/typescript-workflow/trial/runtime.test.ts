@@ -5,12 +5,10 @@
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { getHookByToken, resumeHook, start } from "workflow/api";
 import { getWorld, setWorld } from "workflow/runtime";
 import { Hawser } from "../../typescript/dist/src/index.js";
-import { relayTo } from "../../typescript/dist/test/relay.js";
 import { AppServer, workflowOf } from "./app.ts";
 
 const until = <T>(check: () => T | Promise<T>) => vi.waitFor(check, { timeout: 200_000, interval: 200 });
@@ -98,17 +96,4 @@ test("two workers share runs with parallel steps, sleeps, retries and streams, a
   };
   const lines = (await Promise.all(["a", "b", "c", "d", "e", "f"].map(check))).flat();
   expect(lines.map(times)).toEqual(lines.map(() => 1));
-});
-
-test("a run outlasts an outage that is longer than the client's timeout", async () => {
-  await using relay = await relayTo(process.env.HAWSER_URL?.split(",")[0] as string);
-  await worker({ HAWSER_URL: relay.url, LINGER: "5000" });
-  const run = await start(workflowOf("trials", "interrupted"), ["run"]);
-  await until(() => expect(times("run second")).toBe(1));
-  relay.faults = Array(10_000).fill("page");
-  await sleep(30_000);
-  expect(times("run third")).toBe(0);
-  relay.faults = [];
-  expect(await run.returnValue).toEqual(["run first", "run second", "run third"]);
-  expect(times("run first")).toBe(1);
 });

@@ -4,7 +4,7 @@
 // Checks the history of a plan.
 
 import { isDeepStrictEqual } from "node:util";
-import { type Plan, type Program, resultOf } from "./plan.ts";
+import { family, type Plan, type Program, resultOf } from "./plan.ts";
 
 /** The start of a step. */
 export interface Call {
@@ -29,6 +29,8 @@ export interface Outcome {
   run: string;
   status: string;
   build?: number | undefined;
+  /** Whether the run is the parent that waits through the restarts. */
+  isParent?: boolean;
   result?: unknown;
 }
 
@@ -36,23 +38,25 @@ export interface History {
   calls: Call[];
   interruptions: Interruption[];
   outcomes: Outcome[];
+  /** The agents of an encrypted plan that contain an upload in the clear. */
+  readable?: string[];
 }
 
-/** Returns a description of each violation of the four rules. */
+/** Returns a description of each violation of the rules. */
 export function violationsOf(plan: Pick<Plan, "programs">, history: History): string[] {
-  const violations: string[] = [];
+  const violations = (history.readable ?? []).map((agent) => `readable payload: ${agent}`);
   for (const [i, call] of history.calls.entries()) {
     const { run, name, origin, build } = call;
     if (build !== origin) violations.push(`wrong build: ${name} of ${run} ran on build ${build} instead of ${origin}`);
     const isRepeated = history.calls.slice(i + 1).some((later) => later.run === run && later.name === name);
     if (isRepeated && !wasInterrupted(history, i)) violations.push(`repeated step: ${name} of ${run}`);
   }
-  for (const { run, status, build, result } of history.outcomes) {
+  for (const { run, status, build, isParent, result } of history.outcomes) {
     if (status === "pending" || status === "running") violations.push(`unfinished run: ${run}`);
     else if (status !== "completed") violations.push(`wrong result: ${run} is ${status}: ${result}`);
     else if (build !== undefined) {
       const program = plan.programs[build] as Program;
-      const expected = resultOf(program, program.root, build);
+      const expected = resultOf(program, isParent ? family.parent : program.root, build);
       if (!isDeepStrictEqual(result, expected)) violations.push(`wrong result: ${run} returned ${JSON.stringify(result)}`);
     }
   }

@@ -9,9 +9,23 @@ export type Operation =
   | { kind: "parallel"; branches: Operation[][] }
   | { kind: "sleep" }
   | { kind: "hook"; name: string }
-  | { kind: "child" };
+  | { kind: "upload" }
+  | { kind: "child" }
+  | { kind: "approvals"; count: number };
 
-/** The two workflows of a build. */
+/** The content of the byte stream that is an argument of each root run. The operation `upload` reads it. */
+export const uploaded = "the bytes of an upload";
+
+/** The runtime awaits the first three of these children in the parent's message, and the others in messages of their own. */
+export const childCount = 5;
+
+/** Two workflows that all builds have. */
+export const family: Record<"parent" | "approval", Operation[]> = {
+  parent: [{ kind: "approvals", count: childCount }],
+  approval: [{ kind: "hook", name: "child" }],
+};
+
+/** The generated workflows of a build. */
 export interface Program {
   root: Operation[];
   child: Operation[];
@@ -29,9 +43,11 @@ export interface Plan {
   /** The number of servers of the first build. */
   replicas: number;
   isEncrypted: boolean;
+  /** The number of times that all servers are killed before the faults, while a parent awaits its children. */
+  restarts: number;
 }
 
-/** The faults of the first seeds, so that the default plans contain the most important ones. */
+/** The faults of the first seeds, so that a few plans contain the most important ones. */
 const firstFaults: Fault[][] = [
   ["sigterm", "replace", "kill"],
   ["outage", "deploy", "stall"],
@@ -74,7 +90,9 @@ export function planOf(seed: number): Plan {
     const changed = pick(insert(root, step(), 2), insert(root, simple(), 2), root.toSpliced(2, 1));
     programs.push({ root: changed, child: pick(child, insert(child, step(), 0), operations()) });
   }
-  return { seed, programs, faults, concurrency: pick(1, 2, 100), replicas: pick(1, 2), isEncrypted: random(2) === 0 };
+  const servers = { concurrency: pick(1, 2, 100), replicas: pick(1, 2), isEncrypted: random(2) === 0 };
+  for (const program of programs) program.root = insert(program.root, { kind: "upload" }, 2);
+  return { seed, programs, faults, ...servers, restarts: seed % 4 === 0 ? 5 : 0 };
 }
 
 /** Returns the result of a workflow without faults. */
@@ -82,6 +100,8 @@ export function resultOf(program: Program, operations: Operation[], build: numbe
   return operations.map((operation) => {
     if (operation.kind === "parallel") return operation.branches.map((branch) => resultOf(program, branch, build));
     if (operation.kind === "child") return resultOf(program, program.child, build);
+    if (operation.kind === "approvals") return Array(operation.count).fill(resultOf(program, family.approval, build));
+    if (operation.kind === "upload") return uploaded;
     if (operation.kind === "sleep") return "slept";
     return operation.kind === "step" ? `${operation.name} of build ${build}` : `approved ${operation.name}`;
   });

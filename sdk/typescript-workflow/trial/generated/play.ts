@@ -9,11 +9,13 @@ import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getRun, resumeHook, start } from "workflow/api";
 import { getWorld, setWorld } from "workflow/runtime";
+import type { Hawser } from "../../../typescript/dist/src/index.js";
+import { decodeRow, type Job } from "../../../typescript/dist/src/records.js";
 import { startServer } from "../../../typescript/dist/src/testing.js";
 import { type Relay, relayTo } from "../../../typescript/dist/test/relay.js";
-import { AppServer, workflowOf } from "../app.ts";
+import { AppServer, until, workflowOf } from "../app.ts";
 import type { History, Outcome } from "./checks.ts";
-import type { Fault, Plan } from "./plan.ts";
+import { childCount, type Fault, family, type Plan, uploaded } from "./plan.ts";
 
 const ttl = 10_000; // the default of the World
 const maxSilence = Number(process.env.TEST_SILENCE ?? 120) * 1000; // time without a call after which the runs count as stuck
@@ -31,7 +33,7 @@ export async function play(plan: Plan): Promise<History> {
   const folder = mkdtempSync(`${tmpdir()}/hawser-plan-`);
   writeFileSync(`${folder}/keys`, randomBytes(32).toString("base64"));
   Object.assign(process.env, { HAWSER_URL: hawser.url, HAWSER_WORKFLOW_KEY_FILE: plan.isEncrypted ? `${folder}/keys` : "" });
-  const player = new Player(plan, relay);
+  const player = new Player(plan, hawser, relay);
   try {
     return await player.play();
   } finally {
@@ -41,8 +43,12 @@ export async function play(plan: Plan): Promise<History> {
   }
 }
 
+/** Reports whether a stored page of a stream contains an upload in the clear. */
+const showsUpload = (page: string) => [...page.matchAll(/"~B([^"]*)"/g)].some(([, chunk = ""]) => atob(chunk).includes(uploaded));
+
 class Player {
   readonly #plan: Plan;
+  readonly #hawser: Hawser;
   readonly #relay: Relay;
   readonly #history: History = { calls: [], interruptions: [], outcomes: [] };
   readonly #servers: Server[] = [];
@@ -50,14 +56,17 @@ class Player {
   readonly #builds = new Map<string, number>();
   readonly #approved = new Set<string>();
   #build = 0;
+  #parent: string | undefined;
 
-  constructor(plan: Plan, relay: Relay) {
+  constructor(plan: Plan, hawser: Hawser, relay: Relay) {
+    this.#hawser = hawser;
     this.#plan = plan;
     this.#relay = relay;
   }
 
   async play(): Promise<History> {
     await Promise.all(Array.from({ length: this.#plan.replicas }, () => this.#serve(0)));
+    if (this.#plan.restarts > 0) await this.#restartUnderParent();
     for (const fault of this.#plan.faults) {
       const server = await this.#startRun();
       if (server) await this.#inflict(fault, server);
@@ -74,12 +83,16 @@ class Player {
     }, 500);
     await this.stop();
     for (const { runId: run, status } of await this.#runs()) {
-      const outcome: Outcome = { run, status, build: this.#builds.get(run) };
+      const outcome: Outcome = { run, status, build: this.#builds.get(run), isParent: run === this.#parent };
       if (status === "completed" || status === "failed") outcome.result = await getRun(run).returnValue.catch(String);
       this.#history.outcomes.push(outcome);
     }
     for (const run of this.#builds.keys()) {
       if (!this.#history.outcomes.some((outcome) => outcome.run === run)) throw new Error(`${run} is not listed`);
+    }
+    if (this.#plan.isEncrypted) {
+      const pages = await this.#statesBelow("workflow/chunks");
+      this.#history.readable = pages.filter(({ text }) => showsUpload(text)).map(({ agent }) => agent);
     }
     return this.#history;
   }
@@ -98,7 +111,7 @@ class Player {
       HAWSER_URL: this.#relay.url,
       HAWSER_WORKFLOW_DEPLOYMENT: `build-${build}`,
       BUILD: String(build),
-      PROGRAM: JSON.stringify(this.#plan.programs[build]),
+      PROGRAM: JSON.stringify({ ...this.#plan.programs[build], ...family }),
       CONCURRENCY: String(this.#plan.concurrency),
     };
     const onLine = (line: string) => {
@@ -110,12 +123,47 @@ class Player {
     await app.ready;
   }
 
-  /** Starts a run on the newest build, and returns the server that has begun its second step. */
-  async #startRun(): Promise<Server | undefined> {
+  /** Returns the newest state of each agent below a prefix. */
+  async #statesBelow(prefix: string): Promise<{ agent: string; version: number; text: string }[]> {
+    const states = [];
+    for await (const { agent } of this.#hawser.agents({ prefix })) {
+      const handle = this.#hawser.agent(agent);
+      const state = await handle.load<Uint8Array | null>({ default: null });
+      if (state) states.push({ agent, version: handle.head, text: new TextDecoder().decode(state) });
+    }
+    return states;
+  }
+
+  /** Starts a workflow on the newest build, and returns the id of its run. */
+  async #start(workflow: "root" | "parent"): Promise<string> {
     const { createWorld } = await import(process.env.WORKFLOW_TARGET_WORLD as string);
     setWorld(createWorld({ deployment: `build-${this.#build}` }));
-    const { runId } = await start(workflowOf("generated", "generated"), ["root", this.#build]);
+    const upload = new Blob([uploaded]).stream();
+    const { runId } = await start(workflowOf("generated", "generated"), [workflow, this.#build, upload]);
     this.#builds.set(runId, this.#build);
+    return runId;
+  }
+
+  /** Starts a parent, and kills all servers whenever it awaits all its children. */
+  async #restartUnderParent(): Promise<void> {
+    this.#parent = await this.#start("parent");
+    const killedAt = new Map<string, number>(); // the version of each job at the last kill
+    const isWaiting = async () => {
+      const jobs = (await this.#statesBelow("workflow/queue")).map((job) => ({ ...job, ...decodeRow<Job<unknown>>(job.text) }));
+      const waiting = jobs.filter(({ agent, version, waits }) => waits && version > (killedAt.get(agent) ?? 0) + 1);
+      const isReady = new Set(waiting.flatMap(({ waits }) => waits)).size === childCount;
+      if (isReady) for (const { agent, version } of waiting) killedAt.set(agent, version);
+      return isReady;
+    };
+    for (let restart = 0; restart < this.#plan.restarts; restart++) {
+      await until("the waits of the parent", isWaiting);
+      await Promise.all(this.#running().map((server) => this.#inflict("kill", server)));
+    }
+  }
+
+  /** Starts a root run on the newest build, and returns the server that has begun its second step. */
+  async #startRun(): Promise<Server | undefined> {
+    const runId = await this.#start("root");
     const second = () => this.#history.calls.find(({ run, previous }) => run === runId && previous);
     await this.#await(second, 20);
     return this.#servers[second()?.server ?? -1];

@@ -5,7 +5,7 @@
 
 import { createHook, getWorkflowMetadata, sleep } from "workflow";
 import { start } from "workflow/api";
-import type { Operation, Program } from "../generated/plan.ts";
+import type { family, Operation, Program } from "../generated/plan.ts";
 
 async function call(run: string, origin: number, name: string, previous: string, ms: number): Promise<string> {
   "use step";
@@ -14,10 +14,27 @@ async function call(run: string, origin: number, name: string, previous: string,
   return `${name} of build ${process.env.BUILD}`;
 }
 
+async function read(upload: ReadableStream<Uint8Array> | undefined): Promise<string> {
+  "use step";
+  return await new Response(upload).text();
+}
+
+type Workflows = Program & typeof family;
+
 /** `origin` is the build that started the run or its parent. */
-export async function generated(workflow: keyof Program, origin: number): Promise<unknown[]> {
+export async function generated(
+  workflow: keyof Workflows,
+  origin: number,
+  upload?: ReadableStream<Uint8Array>,
+): Promise<unknown[]> {
   "use workflow";
   const run = getWorkflowMetadata().workflowRunId;
+
+  async function awaitApprovals(count: number): Promise<unknown[]> {
+    const children = [];
+    while (children.length < count) children.push(await start(generated, ["approval", origin]));
+    return await Promise.all(children.map((child) => child.returnValue));
+  }
 
   async function perform(operations: Operation[]): Promise<unknown[]> {
     const results: unknown[] = [];
@@ -29,10 +46,12 @@ export async function generated(workflow: keyof Program, origin: number): Promis
       } else if (operation.kind === "parallel") results.push(await Promise.all(operation.branches.map(perform)));
       else if (operation.kind === "sleep") results.push(await sleep("1s").then(() => "slept"));
       else if (operation.kind === "hook") results.push(await createHook({ token: `${run} ${operation.name}` }));
+      else if (operation.kind === "approvals") results.push(await awaitApprovals(operation.count));
+      else if (operation.kind === "upload") results.push(await read(upload));
       else results.push(await (await start(generated, ["child", origin])).returnValue);
     }
     return results;
   }
 
-  return await perform((JSON.parse(process.env.PROGRAM as string) as Program)[workflow]);
+  return await perform((JSON.parse(process.env.PROGRAM as string) as Workflows)[workflow]);
 }
