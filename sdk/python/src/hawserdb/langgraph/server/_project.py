@@ -25,9 +25,7 @@ from ...errors import Invalid
 from ..saver import HawserSaver
 from ..store import HawserStore
 from ._auth import check_auth
-from ._config import STRATEGIES as STRATEGIES
 from ._config import CannotStart, Findings, GraphEntry, read_config
-from ._config import checked_ttl as checked_ttl
 from ._embedder import AsyncEmbedder, is_async
 from ._factory import Factory
 from ._imports import Importer, extend_path, load_environment

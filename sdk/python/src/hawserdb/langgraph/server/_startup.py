@@ -41,10 +41,6 @@ NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with a
 }
 
 
-def check_environment() -> None:
-    """Do nothing, because Project checks the environment."""
-
-
 def log_notes(project: Project) -> None:
     """Log the settings that have no effect, or that protect less than they seem to. Values are never logged."""
     for note in (*project.notes, *imports_of_other_servers(project.config)):
