@@ -173,14 +173,14 @@ race-modules: # run the nested modules that start goroutines under the race dete
 bench-test: # run the benchmark briefly with every system
 	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
-chats: build # compare generated chats with the plain AI SDK: PLANS (12), or for MINUTES
-	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash .ci/typescript-trial '$(PYTHON_DIR)' chats
+chats: # compare generated chats with the plain AI SDK: PLANS (12), or for MINUTES
+	PART=chats bash .ci/frameworks '$(PYTHON_DIR)'
 
-workflows: build # play generated programs of the Workflow SDK: PLANS (12), or for MINUTES
-	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash .ci/typescript-trial '$(PYTHON_DIR)' workflows
+workflows: # play generated programs of the Workflow SDK: PLANS (12), or for MINUTES
+	PART=workflows bash .ci/frameworks '$(PYTHON_DIR)'
 
-workflows-next: build # run the Workflow SDK in a Next.js build, through a kill and a rolling deploy
-	HAWSER_BINARY='$(CURDIR)/bin/hawser' bash .ci/typescript-trial '$(PYTHON_DIR)' next
+workflows-next: # run the Workflow SDK in a Next.js build, through a kill and a rolling deploy
+	PART=workflow-next bash .ci/frameworks '$(PYTHON_DIR)'
 
 client-model: # play generated programs against the Go client for DURATION (10m)
 	$(GO) test -count=1 -v -timeout 0 ./client/internal/model -model.time $(or $(DURATION),10m)
