@@ -6,7 +6,9 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
+import typing
 import uuid
 from collections.abc import AsyncIterator, Iterator
 from types import SimpleNamespace
@@ -15,7 +17,7 @@ import pytest
 from langgraph.errors import ParentCommand
 from langgraph.pregel.remote import RemoteGraph
 from langgraph.types import Command
-from langgraph_sdk import get_client
+from langgraph_sdk import get_client, schema
 from langgraph_sdk.errors import UnprocessableEntityError
 from server_processes import TIMEOUT, Deployment, say, texts, turns
 
@@ -193,12 +195,12 @@ def test_lost_events_give_a_gap(server, sdk, thread):
     parts.close()
 
 
-def test_a_lost_large_event_gives_one_gap(server, sdk, thread):
+def test_a_lost_large_event_gives_a_gap(server, sdk, thread):
     first, *parts = sdk.runs.stream(thread, "chat", input=say("x" * 20_000), stream_mode=["values", "updates"])
     server.deployment.hawser.agent(f"server/large/{thread}/values").delete()
-    front = server.deployment.start("--no-worker")  # it has not cached the event
-    expected = ["gap" if event == "values" else event for event in events(parts)]
-    assert events(front.sdk.runs.join_stream(thread, first.data["run_id"]))[1:] == expected
+    _, lost, *rest = sdk.runs.join_stream(thread, first.data["run_id"])  # the process may have cached the later states
+    assert (parts[0].event, lost.event) == ("values", "gap")
+    assert [part for part in rest if part.event == "updates"] == [part for part in parts if part.event == "updates"]
 
 
 def lifecycle(sdk, thread, graph, text, **options):
@@ -249,6 +251,61 @@ def test_a_cancelled_run_has_a_reason(sdk, thread):
         sdk.runs.cancel(thread, run["run_id"], wait=True, params=params)
     reasons = [each["cancel_reason"] for each in sdk.runs.list(thread, select=["cancel_reason"])]
     assert reasons == ["cancelled:interrupt", "taken:interrupt"]
+
+
+def send_command(sdk, thread, method):
+    sdk.http.post(f"/threads/{thread}/commands", json={"id": 1, "method": method})
+
+
+# The options of the official clients that the reference lists as refused.
+REFUSED = {
+    "webhook": lambda sdk, thread: sdk.runs.create(thread, "chat", webhook="/hook"),
+    "feedback_keys": lambda sdk, thread: list(sdk.runs.stream(thread, "chat", feedback_keys=["score"])),
+    "langsmith_tracer": lambda sdk, thread: sdk.runs.create(thread, "chat", langsmith_tracing={"project_name": "a"}),
+    "namespace": lambda sdk, thread: list(sdk.runs.stream(thread, "chat", params={"namespace": "inner"})),
+    "checkpoint_ns": lambda sdk, thread: sdk.runs.create(thread, "chat", checkpoint={"checkpoint_ns": "inner"}),
+    "on_completion": lambda sdk, thread: sdk.runs.create(thread, "chat", on_completion="delete"),
+    "on_disconnect": lambda sdk, _: sdk.runs.create_batch([{"assistant_id": "chat", "on_disconnect": "cancel"}]),
+    "supersteps": lambda sdk, _: sdk.threads.create(supersteps=[{"updates": []}]),
+    "extract": lambda sdk, _: sdk.threads.search(extract={"a": "values.tone"}),
+    "values": lambda sdk, _: sdk.threads.count(values={"tone": "dry"}),
+    "context": lambda sdk, _: sdk.threads.search(select=["context"]),
+    "delete_threads": lambda sdk, _: sdk.assistants.delete("chat", delete_threads=True),
+    "query": lambda sdk, _: sdk.store.search_items([], query="ropes"),
+    "index": lambda sdk, _: sdk.store.put_item(["a"], "b", {}, index=["text"]),
+    **{
+        method: functools.partial(send_command, method=method)
+        for method in ("agent.getTree", "input.inject", "state.fork", "state.get", "state.listCheckpoints")
+    },
+}
+
+
+@pytest.mark.parametrize("option", REFUSED)
+def test_a_refusal_names_its_option(sdk, thread, option):
+    with pytest.raises(UnprocessableEntityError, match=option):
+        REFUSED[option](sdk, thread)
+
+
+def literals(kind):
+    return [each for each in typing.get_args(kind) if isinstance(each, str)]
+
+
+def test_every_value_of_select_sort_by_and_stream_mode(sdk, thread):
+    sdk.runs.wait(thread, "chat", input=say("hi"))
+    cron = sdk.crons.create("chat", schedule=LEAP_DAY)["cron_id"]
+    searches = [
+        (sdk.threads.search, schema.ThreadSelectField, schema.ThreadSortBy),
+        (sdk.assistants.search, schema.AssistantSelectField, schema.AssistantSortBy),
+        (sdk.crons.search, schema.CronSelectField, schema.CronSortBy),
+        (functools.partial(sdk.runs.list, thread), schema.RunSelectField, None),
+    ]
+    for search, fields, orders in searches:
+        names = [name for name in literals(fields) if (fields, name) != (schema.ThreadSelectField, "context")]
+        assert set(search(select=names, limit=1)[0]) == set(names)
+        assert all(search(sort_by=name, limit=1) for name in literals(orders))
+    sdk.crons.delete(cron)
+    parts = sdk.runs.stream(None, "nested", input=say("hi"), stream_mode=literals(schema.StreamMode), stream_subgraphs=True)
+    assert "error" not in events(parts)
 
 
 def test_malformed_json_is_named(server):

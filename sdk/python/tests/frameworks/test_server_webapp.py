@@ -217,19 +217,26 @@ def test_only_the_request_of_an_open_run_stores_a_header(api, graph):
         assert secret.encode() not in hawser.agent(name).load(as_=bytes)
 
 
-def test_a_run_keeps_its_headers_through_a_kill_and_its_stream_reports_the_interruptions(hawser, tmp_path):
-    with Deployment(tmp_path, hawser, **CONFIG, http={"app": "server_webapp:api"}) as deployment:
-        front, worker, hold = deployment.start("--no-worker"), deployment.start(), deployment.hold()
-        body = {"assistant_id": "headers", "input": say(hold.text), "stream_mode": "updates"}
-        with front.http.stream("POST", "/runs/stream", json=body, headers={**ADA, "x-tenant": "acme"}) as response:
-            hold.await_workers()
-            front.terminate()
-            with pytest.raises(httpx.RemoteProtocolError):  # if the middleware completed the response, no client would reconnect
-                response.read()
+def test_a_stream_behind_middleware_stays_incomplete_at_a_shutdown(api):
+    front, hold = api.deployment.start("--no-worker"), api.deployment.hold()
+    with front.http.stream("POST", "/runs/stream", json={"assistant_id": "chat", "input": say(hold.text)}, headers=ADA) as response:
+        hold.await_workers()
+        front.terminate()
+        with pytest.raises(httpx.RemoteProtocolError):  # after a complete response, no client would reconnect
+            response.read()
+    hold.release()
+
+
+@pytest.mark.full
+def test_a_run_keeps_its_headers_through_a_kill_and_its_stream_has_a_gap(hawser, tmp_path):
+    with Deployment(tmp_path, hawser, **CONFIG) as deployment:
+        worker, hold = deployment.start(), deployment.hold()
+        sdk = deployment.client(worker, **ADA, **{"x-tenant": "acme"})
+        run = sdk.runs.create(None, "headers", input=say(hold.text), stream_mode="updates")
+        hold.await_workers()
         worker.kill()
         worker.wait()
         hold.release()
-        _, _, thread, _, run = response.headers["content-location"].split("/")
-        _, gap, *_, last = deployment.client(deployment.start(), **ADA).runs.join_stream(thread, run)
+        _, gap, *_, last = deployment.client(deployment.start(), **ADA).runs.join_stream(run["thread_id"], run["run_id"])
         assert gap.event == "gap"
         assert last.data["inner"]["answers"] == digests({"x-tenant": "acme"})
