@@ -13,11 +13,12 @@ from journals.replay import JOURNALS, load_journals
 from outside import python
 from released import RECORDINGS
 
-COMMITS = sorted({"3e359e39", "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))})
+RELEASE_0_3_0 = "3e359e39"  # its replay is too slow for the gate
+COMMITS = sorted({RELEASE_0_3_0, "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))})
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
 
-@pytest.mark.parametrize("commit", COMMITS)
+@pytest.mark.parametrize("commit", [pytest.param(each, marks=[pytest.mark.full] * (each == RELEASE_0_3_0)) for each in COMMITS])
 @pytest.mark.parametrize(
     "runs",
     [pytest.param(slice(BASIC), id="basic"), pytest.param(slice(BASIC, None), id="combined", marks=pytest.mark.full)],
