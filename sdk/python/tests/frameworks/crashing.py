@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import asyncio
-import multiprocessing
 import os
 import pathlib
 import signal
@@ -20,9 +19,6 @@ from langgraph.types import interrupt
 
 from hawserdb import Hawser
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
-
-PROCESSES = multiprocessing.get_context("forkserver")
-PROCESSES.set_forkserver_preload(["hawserdb.langgraph", "langgraph.graph"])
 
 
 def until(condition: Any) -> Any:

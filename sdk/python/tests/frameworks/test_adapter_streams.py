@@ -8,12 +8,12 @@ import secrets
 import signal
 
 import agents
-import crashing
 import pydantic_ai
 import pytest
 import streaming
 from agents.testing import ScriptedModel, assistant_message
 from continuing import finish
+from forking import new_process
 from graphs import at
 from langchain.agents import create_agent
 from langgraph.graph import START, StateGraph
@@ -172,7 +172,7 @@ def test_a_full_stream_does_not_stop_a_graph(saver, monkeypatch):
 
 
 def test_a_thread_that_is_taken_over_shows_its_text_once(hawser, saver):
-    process = crashing.PROCESSES.Process(target=streaming.crash, args=(hawser.url, saver._prefix))
+    process = new_process(streaming.crash, hawser.url, saver._prefix)
     process.start()
     process.join(180)
     assert process.exitcode == -signal.SIGKILL

@@ -7,24 +7,22 @@ from __future__ import annotations
 
 import concurrent.futures
 import importlib
-import multiprocessing
 import os
 import pathlib
 import random
 import re
 import runpy
-import sys
 import threading
 from typing import Any
 
 import pytest
+from forking import FRAMEWORKS, new_process
 from outside import Outside, output, python
 
 from hawserdb import durable, testing
 from hawserdb.durable.journal import DIED
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
-FRAMEWORKS = ["researcher", "researcher_pydantic_ai", "researcher_langchain"]
 CALLS = 6  # three model responses, two searches, and the tool call that needs approval
 
 
@@ -36,16 +34,11 @@ def work(framework: str, environment: dict[str, str], run: str) -> None:
 
 @pytest.mark.parametrize("kills", [1, pytest.param(200, marks=pytest.mark.full)])
 @pytest.mark.parametrize("framework", FRAMEWORKS)
-def test_repeats_nothing_that_was_recorded(
-    hawser: testing.Server, outside: Outside, monkeypatch: pytest.MonkeyPatch, framework: str, kills: int
-) -> None:
+def test_repeats_nothing_that_was_recorded(hawser: testing.Server, outside: Outside, framework: str, kills: int) -> None:
     """Kill the process of each run during each of its calls, and again a moment after the call has returned.
 
     New runs start until the number of kills is reached. All started runs are finished.
     """
-    monkeypatch.setenv("PYTHONPATH", os.pathsep.join(sys.path))
-    context = multiprocessing.get_context("forkserver")  # the fork server imports the frameworks only once
-    context.set_forkserver_preload(FRAMEWORKS)
     environment = {name: os.environ[name] for name in ("HAWSER_URL", "TEST_SERVER")}
     processes: dict[str, Any] = {}
     killed: list[str] = []
@@ -61,7 +54,7 @@ def test_repeats_nothing_that_was_recorded(
 
     def live(run: str) -> None:
         while True:
-            process = processes[run] = context.Process(target=work, args=(framework, environment, run))
+            process = processes[run] = new_process(work, framework, environment, run)
             process.start()
             while process.is_alive():
                 version = hawser.agent(f"runs/{run}").show().version if outside.calls[f"{run}/researcher: answer 1"] else None

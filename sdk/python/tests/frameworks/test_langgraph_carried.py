@@ -13,7 +13,8 @@ import uuid
 from typing import Annotated, TypedDict
 
 import pytest
-from crashing import PROCESSES, until
+from crashing import until
+from forking import new_process
 from graphs import at
 from langgraph.channels.delta import DeltaChannel
 from langgraph.checkpoint.memory import InMemorySaver
@@ -213,7 +214,7 @@ def crash(url, prefix, shape):
 @pytest.mark.parametrize("shape", ["line", "parallel", "send", "subgraph", "functional", "unread"])
 def test_a_finished_task_survives_a_kill(hawser, shape):
     saver = HawserSaver(hawser, prefix=uuid.uuid4().hex)
-    process = PROCESSES.Process(target=crash, args=(hawser.url, saver._prefix, shape))
+    process = new_process(crash, hawser.url, saver._prefix, shape)
     process.start()
     process.join(200)
     code = process.exitcode

@@ -12,8 +12,8 @@ import signal
 import time
 from typing import Annotated, TypedDict
 
-import crashing
 import pytest
+from forking import new_process
 from graphs import at
 from langchain_core.messages import AIMessage, RemoveMessage
 from langgraph.channels.delta import DeltaChannel
@@ -194,7 +194,7 @@ def die_after_the_last_save(url, prefix):
 
 
 def test_a_takeover_sends_the_answer_of_the_last_checkpoint(hawser, saver):
-    process = crashing.PROCESSES.Process(target=die_after_the_last_save, args=(hawser.url, saver._prefix))
+    process = new_process(die_after_the_last_save, hawser.url, saver._prefix)
     process.start()
     process.join(180)
     assert (process.exitcode, page(saver)) == (-signal.SIGKILL, [])

@@ -18,6 +18,7 @@ import uuid
 import crashing
 import pytest
 from crashing import calls, supervisor, until
+from forking import new_process
 from graphs import at, echo
 from test_durable_releases import RELEASES, released_package  # noqa: F401  # a fixture
 
@@ -40,7 +41,7 @@ def start(hawser, saver, tmp_path):
     started = []
 
     def start(function, *args):
-        started.append(crashing.PROCESSES.Process(target=function, args=(hawser.url, saver._prefix, tmp_path, *args)))
+        started.append(new_process(function, hawser.url, saver._prefix, tmp_path, *args))
         started[-1].start()
         return started[-1]
 
