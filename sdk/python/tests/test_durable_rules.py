@@ -240,7 +240,7 @@ def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program,
 @pytest.mark.parametrize(
     ("call", "asks"),
     [
-        ("run.step(name, lambda: note(name))", False),
+        ("run.step(name, lambda: note(name))", True),
         ("run.step(name, note, name)", False),
         ("run.step(name, note, name, once=True)", True),
         ("Account(name).balance()", True),

@@ -8,7 +8,7 @@ These fields of format 4 locate an operation. The field ``asked`` of the run has
     anchor  a digest of the key of the previous step, question or child in its branch
     place   the number of waits before it, including itself; an operation that a deploy has added has its anchor's number
     side    it was reached on another task or thread than that of the scope's function
-    branch  the label of that task or thread; see :mod:`.labels`
+    branch  the label of its task or thread; see :mod:`.labels`
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Branches:
         self._places = max(self._places, place)
         fields = {"anchor": point.anchor, "place": place, "side": is_side}
         found = {"lead": self._scope.lead(point.time), **{name: value for name, value in fields.items() if value}}
-        return found | {"branch": branch.name} if is_side else found
+        return found | {"branch": branch.name} if branch.name else found
 
     def advance(self, previous: str, key: str, record: Record, *, is_anchor: bool) -> None:
         """Record that a branch has passed an operation."""

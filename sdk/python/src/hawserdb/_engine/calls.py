@@ -20,8 +20,8 @@ import itertools
 from collections.abc import Container, Iterator
 from typing import NamedTuple
 
-from .journal import Record, Records, has_outcome, only, settled, short_digest
-from .labels import ANY, UNNUMBERED, Owners, label_of
+from .journal import Record, Records, has_outcome, settled, short_digest
+from .labels import ANY, Owners, label_of
 from .operation import Operation, Program, Spelling
 from .scope import Scope
 
@@ -57,7 +57,6 @@ class Calls:
         self._owners = Owners()
         self._recorded_branches = {label_of(record) for record in scope.records.values()}
         self._active_branches: set[str] = set()  # the branches that have reached an operation in this replay
-        self._unnumbered: dict[Index, list[str]] = collections.defaultdict(list)  # the calls of such branches, by identity
         self._portable: dict[str, str] = {}  # the portable name of each function
         self._spellings = {_spelling_of(record) for record in records.values()}
         self._by_portable: dict[Spelling, Spelling] = {}
@@ -67,9 +66,7 @@ class Calls:
             self._by_anchor[record.get("anchor", ""), record["fn"], record["args"], "side" in record].append(key)
             for index in self._indexes[key]:
                 self._free[index][key] = None
-            self._owners.add(_identity_of(record), label_of(record))
-            if label_of(record) == UNNUMBERED and "call" in record:
-                self._unnumbered[_identity_of(record)].append(key)
+            self._owners.add(identity_of_call(record), label_of(record))
             portable = Spelling(*record.get("portable", _spelling_of(record)))
             self._by_portable.setdefault(portable, _spelling_of(record))
             self._portable[record["fn"]] = portable.function
@@ -154,7 +151,7 @@ class Calls:
         A branch without any record also leaves it to a branch that has not begun yet, as behind a semaphore.
         """
         record = self._records[key]
-        if self._owners.is_reserved(_identity_of(record), label_of(record), op.branch):
+        if self._owners.is_reserved(identity_of_call(record), label_of(record), op.branch):
             return True
         return is_idle and op.branch.label not in self._recorded_branches and self._awaits_its_branch(op, key)
 
@@ -163,20 +160,6 @@ class Calls:
         record = self._records[key]
         label = label_of(record)
         return "side" in record and label in op.branch.running and label not in self._active_branches and self._has_same_code(key)
-
-    def pop_ambiguous(self, key: str, *, is_settled: bool) -> list[str]:
-        """Return the equal calls whose outcomes unnumbered branches may exchange with that of a record.
-
-        If a person has allowed that, the calls ``is_settled``, and are not returned again.
-        """
-        identity = _identity_of(self._records[key])
-        keys = self._unnumbered.get(identity, [])
-        records = [self._records[each] for each in keys]
-        outcomes = [only(record, "result", "error", "child") for record in records]
-        is_ambiguous = len({record["branch"] for record in records}) > 1 and any(each != outcomes[0] for each in outcomes)
-        if is_settled or not is_ambiguous:
-            self._unnumbered.pop(identity, None)
-        return keys if is_ambiguous else []
 
     def _successor(self, op: Operation, anchor: str) -> str:
         """Return the only equal call that unchanged code has recorded after an anchor of the caller's own branch."""
@@ -260,16 +243,14 @@ class Calls:
             return None
 
         def may_replace(key: str) -> bool:
-            record = self._records[key]
-            have_keys = op.has_key and "call" not in record and not op.once  # no deploy has renamed a key of unchanged code
-            if key not in self._binding or (have_keys and self._awaits_its_branch(op, key)):
+            if key not in self._binding:
                 return False
-            return key not in self._dormant or set(record["handles"]).issubset(op.handles)
+            return key not in self._dormant or set(self._records[key]["handles"]).issubset(op.handles)
 
         if not op.has_key:
             functions = [op.function, *self._former_names(op)]
             if keys := [*filter(may_replace, self._equal(op, functions))]:
-                is_twin = _identity_of(self._records[keys[0]]) == (op.function, op.args.partition(" ")[0], op.origin.state)
+                is_twin = identity_of_call(self._records[keys[0]]) == (op.function, op.args.partition(" ")[0], op.origin.state)
                 return Doubt(keys[:1], "another branch" if is_twin else "another object or module")
             key = next(filter(may_replace, (key for name in functions for key in self._find("name", op.name, name))), "")
             if key:
@@ -286,7 +267,8 @@ def _state_of(record: Record) -> tuple[str, str]:
     return owner, state
 
 
-def _identity_of(record: Record) -> Index:
+def identity_of_call(record: Record) -> Index:
+    """Return the function, the arguments and the state of the objects of a call without a key."""
     return record["fn"], record["args"].partition(" ")[0], _state_of(record)[1]
 
 

@@ -14,6 +14,7 @@ from .calls import Calls
 from .commands import Ask, ReadClock
 from .events import Flow
 from .journal import KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, short_digest, without
+from .keys import Keys
 from .operation import Deadline, Kind, Program
 from .scope import Scope, Step
 from .waits import Identity, Waits, deadline_of, field_of, has_message, identity_of
@@ -27,7 +28,8 @@ class Identities:
     def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
         self._scope, self._journal, self._last = scope, scope.journal, [*records][-1:]
         self.calls = Calls(scope, {key: record for key, record in records.items() if "fn" in record}, dormant)
-        self._waits = Waits(scope, {key: record for key, record in records.items() if "wait" in record}, dormant)
+        self._waits = Waits(scope, records, dormant)
+        self.keys = Keys(scope, records, dormant)
         self.branches = Branches(scope, records, self.calls, self._waits)
         self._replaceable: dict[Step, list[str]] = {}  # the records that each wait without one may replace
         self._borrowers: dict[Identity, list[Step]] = {}  # by the identity of the borrowed record
@@ -37,19 +39,20 @@ class Identities:
         self._describe(step)
         op = step.op
         if op.has_key:
-            key = self._scope.number_key(self._named_key(step), op)
+            step.plain_key = self._named_key(step)
+            key = self.keys.reach(step.plain_key, op)
         elif not self._last:
             key = ""
         elif op.is_wait:
             key = self._waits.own(op, identity_of(step.base)) or self._reclaim(step)
         else:
             key = self.calls.own(op, step.base.get("anchor", ""))
-        if self._last and (op.kind is Kind.SLEEP or "wait" in step.base) and not self._journal.step(key):
+        if self._last and op.is_wait and not self._journal.step(key):
             point = self.branches.point(op.previous)
             anchors = self.branches.nearby(point.anchor, None, includes_free=True)
             if keys := self._waits.replaceable(op, anchors, point.place):
                 self._replaceable[step] = keys
-        if not key and self._last and self.similar(step, None):
+        if not key and self._last and (op.has_key or self.similar(step, None)):
             return False
         self.bind(step, key)
         return True
@@ -59,19 +62,18 @@ class Identities:
         base |= self.branches.locate(op.previous, op.branch, is_side=op.is_side, is_wait=op.is_wait)
         if self._last:
             self.calls.note_reached(op)
-        if not op.is_wait:
-            base["fn"] = op.function
+        base |= {"line": op.line} if op.is_wait else {"fn": op.function}
         if op.portable and op.portable != op.spelling:
             base["portable"] = list(op.portable)
         if not op.has_key:
-            base |= {"wait": field_of(op), "line": op.line} if op.is_wait else {"call": True}
+            base |= {"wait": field_of(op)} if op.is_wait else {"call": True}
         if op.once:
             base["once"] = True
         if len(op.origin.namesakes) > 1:
             base["others"] = [short_digest(name) for name in op.origin.namesakes if name != op.function]
         if op.origin.state:
             base["state"] = [op.origin.owner, op.origin.state]
-        if op.is_side or op.kind is Kind.RECEIVE or (op.kind is Kind.STEP and not op.has_key):
+        if op.is_side or op.kind is Kind.RECEIVE or op.kind is (Kind.SLEEP if op.has_key else Kind.STEP):
             base["code"] = self._scope.shared.code.digest
 
     def _named_key(self, step: Step) -> str:
@@ -84,15 +86,23 @@ class Identities:
     def similar(self, step: Step, program: Program | None) -> str:
         """Return the free record that a step without its own would take. Queued tasks keep the records that may be theirs."""
         op = step.op
+        if op.has_key:
+            return self.keys.choose(step.plain_key, op.branch).name
         if not op.is_wait:
             return self.calls.similar(op, step.base.get("anchor", ""), program)
         point, identity = self.branches.point(op.previous), identity_of(step.base)
         searches = (self.branches.nearby(point.anchor, program, includes_free=is_wide) for is_wide in (False, True))
         return next(filter(None, (self._waits.lender(op, identity, anchors, point.place) for anchors in searches)), "")
 
+    def is_certain(self, step: Step) -> bool:
+        """Report whether no other branch will take the result of :meth:`similar`."""
+        return step.op.has_key and self.keys.choose(step.plain_key, step.op.branch).is_certain
+
     def bind(self, step: Step, key: str) -> None:
         """Give a step a record, or else a new key."""
         self._scope.take(step, key or self._scope.new_key(step.op.name))
+        if step.plain_key and key != step.plain_key:
+            step.base["repeat"] = True
         if record := step.record:
             self.calls.take(key)
             self._waits.take(key)
@@ -101,8 +111,8 @@ class Identities:
 
     def lend(self, step: Step, key: str) -> None:
         """Give a step the result of :meth:`similar`."""
-        self.bind(step, key)
-        if key and step.op.is_wait:
+        self.bind(step, self.keys.take(step.plain_key, step.op, key) if step.op.has_key else key)
+        if key and step.op.is_wait and not step.op.has_key:
             self._borrowers.setdefault(identity_of(step.record), []).append(step)
 
     def _identity_of(self, step: Step) -> Identity:
@@ -136,12 +146,13 @@ class Identities:
         """Make a free record the record of a new wait, because a person has decided that they are the same."""
         record = self._journal.step(key) or {}
         self._waits.take(key)
-        self._journal.put(key, only(record, "args", "lead", "in") | {"result": None, "optional": True})
+        kept = only(record, "args", "lead", "in") | {"result": None} if "wait" in record else record  # a rollback restores its key
+        self._journal.put(key, kept | {"optional": True})
         self._journal.put(step.key, record)
         step.base |= only(record, "place", "since")
-        if "wait" in step.base and not has_message(record):
+        if "wait" in step.base and "wait" in record and not has_message(record):
             yield from self._change_deadline(step)
-        self._journal.put(step.key, without(step.record, *LOCATION, "line", "side", "branch", "timers") | step.base)
+        self._journal.put(step.key, without(step.record, *LOCATION, "line", "repeat", "side", "branch", "timers") | step.base)
 
     def adjust(self, step: Step) -> Flow[None]:
         """Make the record of a wait fit the wait that has taken it."""

@@ -4,7 +4,7 @@
 """The labels of branches, which distinguish equal operations of parallel tasks and threads.
 
 The driver derives a label from the place where the program has started the branch, such as a position in the input of
-``gather``. The field ``branch`` of a record or a question has the label, if the field ``side`` is set.
+``gather``. The field ``branch`` of a record or a question has the label, unless that is MAIN.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ class Branch(NamedTuple):
 
     name: str = MAIN  # as in the field "branch"
     running: Container[str] = (MAIN,)  # the labels of the scope's branches that have been started and have not ended
+    ended: Container[str] = ()  # the labels of those that have ended
 
     @property
     def label(self) -> str:

@@ -8,13 +8,13 @@ from __future__ import annotations
 from . import kinds
 from .commands import AdvanceTimers, Ask, Command
 from .events import Asked, Flow
+from .exchanges import Exchanges, exchange_question
 from .identities import Identities
 from .journal import (
     KEEP_OR_AGAIN,
     Record,
     Records,
     add_fields,
-    drop_fields,
     has_outcome,
     in_doubt,
     is_answered,
@@ -24,7 +24,8 @@ from .journal import (
     recorded_with,
     without,
 )
-from .labels import UNNUMBERED, Branch
+from .keys import Loan
+from .labels import ANY, UNNUMBERED, Branch
 from .operation import Program
 from .order import Order
 from .questions import Repeats
@@ -40,6 +41,7 @@ class Matcher(Scope):
         dormant = {key for key, record in own.items() if is_dormant(record, records)}
         self._unexpected = dormant | {key for key, record in own.items() if "optional" in record}
         self._identities, self._order = Identities(self, own, dormant), Order(own, self._unexpected)
+        self._exchanges = Exchanges(own)
         self._main: Step | None = None  # the last operation of the scope's own task or thread
         self._turn: Step | None = None
         self._program: Program | None = None  # of the last Idle event
@@ -59,10 +61,19 @@ class Matcher(Scope):
         if not step.op.is_side:
             self._main = step
 
+    def next_record(self, key: str, branch: Branch) -> Record:
+        return self.journal.step(self._identities.keys.choose(key, branch).name) or {}
+
+    def doubt_about_question(self, text: str, branch: Branch) -> str:
+        return self._repeats_of(text).doubt() if branch.label == UNNUMBERED and not self.is_unwinding else ""
+
     def number_question(self, text: str, branch: Branch) -> str:
+        return self._repeats_of(text).next_text(branch)
+
+    def _repeats_of(self, text: str) -> Repeats:
         if text not in self._repeats:
             self._repeats[text] = Repeats(self.journal, text, self.outer)
-        return self._repeats[text].next_text(branch)
+        return self._repeats[text]
 
     def on_question(self, asked: Asked) -> None:
         name, branches = name_of_question(asked.question), self._identities.branches
@@ -160,7 +171,8 @@ class Matcher(Scope):
         """Give the unmatched steps their similar records. Return a record that its own operation may still reach."""
         for step in [*self._unmatched]:
             key = self._identities.similar(step, program)
-            if key and not (self._lends_at_once or self._is_unreachable(self.records[key], program)):
+            is_contested = key and not (self._lends_at_once or self._identities.is_certain(step))
+            if is_contested and not self._is_unreachable(self.records[key], program):
                 if not self._is_overdue(self.records[key]):
                     return without(self.records[key], "at")
                 self._lends_at_once = True
@@ -199,6 +211,10 @@ class Matcher(Scope):
             return
         if step.key in self._unexpected:  # the next replay expects it here
             self.journal.put(step.key, without(step.record, "optional", "handles") | only(step.base, "handles"), last=True)
+        if step.op.branch.label == UNNUMBERED and step.key in self.records:
+            yield from self._allow_exchange(step)
+        if step.plain_key and (loan := self._identities.keys.pop_loan(step.plain_key, step.op.branch)):
+            yield from self._allow_loan(step.plain_key, loan)
         if "wait" in step.record:
             yield from self._identities.adjust(step)
         elif not step.op.is_wait and (not step.record or "bypassed" in step.record):
@@ -206,10 +222,8 @@ class Matcher(Scope):
             self._bypass_unfinished(step)
         elif step.op.is_wait and not step.record:
             yield from self._clear_wait(step)
-        elif "call" in step.record:
-            yield from self._allow_exchange(step)
-            if step.record["fn"] != step.op.function:  # the function has moved
-                self.journal.put(step.key, without(step.record, "portable") | only(step.base, "fn", "portable"))
+        elif "call" in step.record and step.record["fn"] != step.op.function:  # the function has moved
+            self.journal.put(step.key, without(step.record, "portable") | only(step.base, "fn", "portable"))
         if not step.op.has_key and step.record and (fields := step.op.branch.claim(step.record)):
             add_fields(self.journal, step.key, **fields)  # the later records of the branch must not overtake this one
 
@@ -269,17 +283,18 @@ class Matcher(Scope):
             self._unexpected.add(key)
 
     def _allow_exchange(self, step: Step) -> Flow[None]:
-        """Ask a person before unnumbered branches get the outcomes of equal calls in the order of their arrival."""
-        if step.op.branch.label != UNNUMBERED or step.key not in self.records:
-            return
-        question = (
-            f"Branches that a replay cannot tell apart have made equal calls of {self.prefix + step.op.name!r}, "
-            "and may get each other's results. Continue?"
-        )
-        if keys := self._identities.calls.pop_ambiguous(step.key, is_settled=is_answered(self.journal, question)):
+        """Ask a person before unnumbered branches get the outcomes of equal operations in the order of their arrival."""
+        question = exchange_question(self.prefix + step.op.name)
+        if keys := self._exchanges.pop_ambiguous(step.key, is_settled=is_answered(self.journal, question)):
             yield Ask(kinds.CHANGED, question, ["continue"])
             for key in keys:
-                drop_fields(self.journal, key, "branch")
+                add_fields(self.journal, key, branch=ANY)
+
+    def _allow_loan(self, key: str, loan: Loan) -> Flow[None]:
+        """Ask a person before a branch uses a key, because its outcome for that key has gone to another branch."""
+        question = f"Parallel branches use the key {key!r}, and one has got the result of another. Continue?"
+        yield Ask(kinds.CHANGED, question, ["continue"])
+        add_fields(self.journal, loan.name, branch=loan.borrower.name)
 
     def _bypass_unfinished(self, step: Step) -> None:
         """Mark the unfinished steps that a new call may have replaced. They count as new if the program returns to them."""

@@ -65,10 +65,11 @@ class Operation:
     portable: Spelling | None = None  # the spelling that is the same in all releases of Python; by default the fields above
     once: bool = False
     is_timed: bool = False
+    is_exclusive: bool = False  # an adapter has chosen the key, which parallel branches must not share
     deadline: Deadline | None = None
     default: Record | None = None  # the outcome of a receive after its deadline
     child: str = ""  # the id of a child that an earlier operation has started
-    line: str = ""  # a digest of the source line of a wait without a key
+    line: str = ""  # a digest of the source line of a wait
     previous: str = ""  # the key of the last operation or question in the caller's branch
     handles: Sequence[str] = ()  # the steps whose errors the caller is handling
     is_side: bool = False  # the caller is not the scope's own task or thread

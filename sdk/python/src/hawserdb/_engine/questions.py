@@ -8,8 +8,9 @@ from __future__ import annotations
 import collections
 import itertools
 
-from .journal import Journal, is_answered, name_of_question, only
-from .labels import ANY, Branch, Owners, label_of
+from .exchanges import exchange_question, is_ambiguous
+from .journal import Journal, Record, is_answered, name_of_question, only
+from .labels import ANY, UNNUMBERED, Branch, Owners, label_of
 from .scope import Shared
 
 
@@ -17,7 +18,8 @@ class Repeats:
     """Numbers the questions of one scope that have one text. A branch gets the numbers that it has had before."""
 
     def __init__(self, journal: Journal, text: str, outer: str) -> None:
-        self._text, self._owners = text, Owners()
+        self._journal, self._text, self._owners = journal, text, Owners()
+        self._unnumbered: dict[str, Record] = {}  # the branch and the answer of each question of such branches, by name
         self._free: dict[int, str] = {}  # the label of each recorded number that this replay has not used
         self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(collections.deque)
         asked, number = journal.about.get("asked", {}), 1
@@ -25,8 +27,23 @@ class Repeats:
             self._free[number] = label = label_of(entry) if entry.get("step", "") == outer else ANY
             self._by_label[label].append(number)
             self._owners.add(text, label)
+            if label == UNNUMBERED:
+                answer = only(journal.questions.get(self._numbered(number), {}), "answer")
+                self._unnumbered[name_of_question(self._numbered(number))] = only(entry, "branch") | answer
             number += 1
         self._new_numbers = itertools.count(number)
+
+    def doubt(self) -> str:
+        """Return the question whether unnumbered branches may get their answers by arrival, unless that is harmless or allowed."""
+        question = exchange_question(self._text)
+        if is_ambiguous([*self._unnumbered.values()]):
+            if not is_answered(self._journal, question):
+                return question
+            self._journal.forget(question)
+            for name in self._unnumbered:
+                self._journal.note_asked(name, {"branch": ANY})
+        self._unnumbered.clear()
+        return ""
 
     def next_text(self, branch: Branch) -> str:
         """Return the text of the next such question in a branch."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from . import kinds
 from .journal import STREAMED, Journal, drop_fields, is_answered, name_of_question, only
 
-IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "state", "portable", "others", "code")
+IDENTITY = ("args", "lead", "in", "origin", "fn", "call", "repeat", "state", "portable", "others", "code")
 LOCATION = ("anchor", "place", "side", "branch", "wait", "line")
 
 

@@ -54,6 +54,7 @@ class Step:
 
     def __init__(self, scope: Scope, op: Operation) -> None:
         self.scope, self.op, self.key = scope, op, ""
+        self.plain_key = ""  # of an operation with a key: the key without the number of a repeat
         self.base: Record = {}
         """The fields that every record of the operation has."""
         self.flow: Flow[None] | None = None
@@ -176,7 +177,7 @@ class Scope(abc.ABC):
         step.key = key
 
     def number_key(self, key: str, op: Operation, *, means_first: bool = False) -> str:
-        """Return the key of a record. A key that is used again with the same arguments gets a number."""
+        """Return the key of a record before format 4. A key that is used again with the same arguments gets a number."""
         running = self.shared.running
         count, first = self.seen.get(key, (0, op.args))
         last = f"{key} #{count}" if count > 1 else key
@@ -185,9 +186,18 @@ class Scope(abc.ABC):
         name = f"{key} #{count + 1}" if count else key
         overlaps = name in running or (last in running and last not in self.shared.cancelled)
         if first != op.args or overlaps or (count and (name in self.seen or op.once)):
-            raise Invalid(f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key")
+            raise self.key_conflict(key)
         self.seen[key] = count + 1, op.args
         return name
+
+    def key_conflict(self, key: str) -> Invalid:
+        """Return the error for a key that the program must not use again."""
+        return Invalid(f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key")
+
+    def next_record(self, key: str, branch: Branch) -> Record:
+        """Return the record that a branch's next step with a key will take, or an empty record."""
+        count = self.seen.get(key, (0, ""))[0]
+        return self.journal.step(f"{key} #{count + 1}" if count else key) or {}
 
     def new_key(self, name: str) -> str:
         """Return an unused key for an operation without one. Its number orders equal operations, and identifies nothing."""
@@ -205,6 +215,10 @@ class Scope(abc.ABC):
             return int(name.removeprefix("(sleep ").removesuffix(")")), SLEEP
         family, mark, number = name.rpartition(" #")
         return (int(number), family) if mark and number.isascii() and number.isdigit() and len(number) < 10 else (1, name)
+
+    def doubt_about_question(self, text: str, branch: Branch) -> str:
+        """Return a question that a person must answer before a branch gets the next question with a text, or an empty string."""
+        return ""
 
     def number_question(self, text: str, branch: Branch) -> str:
         """Return the text of a question that the program has reached, with its number if it is a repeat."""

@@ -38,6 +38,11 @@ class BranchLabels:
     def __init__(self) -> None:
         self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         """The label of each task and thread that has a position."""
+        self.unordered: dict[object, str] = {}
+        """The labels that override those of tasks and threads, while these handle items that arrive in any order."""
+        self.ended: set[str] = set()
+        """The labels of the branches that have ended."""
+        self._parents: dict[str, str] = {}  # the label of the parent of each group
         self._sizes: collections.Counter[str] = collections.Counter()  # by group
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
@@ -53,19 +58,34 @@ class BranchLabels:
         group = _group_of(parent, function)
         label = f"{group}.{self._sizes[group]}"
         self._sizes[group] += 1
+        self._parents[group] = parent
         self._running.add(label)
         return label
 
     def end(self, label: str) -> None:
         """Record that a branch has ended."""
         self._running.discard(label)
+        self.ended.add(label)
 
-    def of_caller(self) -> str:
-        """Return the label of a caller that is not the scope's own task or thread."""
+    def new_unnumbered(self) -> str:
+        """Return the label for a branch without a position."""
+        return f"{UNNUMBERED}{next(self._serials)}"
+
+    def of_caller(self, *, is_side: bool) -> str:
+        """Return the label of the caller, which ``is_side`` unless it is the scope's own task or thread."""
         caller = task_or_thread()
+        if caller in self.unordered or not is_side:
+            return self.unordered.get(caller, MAIN)
         if caller in self.by_caller:
             return self.by_caller[caller]
-        return self._unnumbered.setdefault(caller, f"{UNNUMBERED}{next(self._serials)}")
+        return self._unnumbered.setdefault(caller, self.new_unnumbered())
+
+    def lineage(self, label: str) -> set[str]:
+        """Return a label, and the known labels of the branches that have started its branch."""
+        found = {label, MAIN}
+        while (label := self._parents.get(label.partition(".")[0], MAIN)) not in found:
+            found.add(label)
+        return found
 
     def check_unnumbered_call(self, name: str, identity: Hashable, label: str) -> None:
         """Warn if another unnumbered branch has made an equal call."""
@@ -74,7 +94,7 @@ class BranchLabels:
         text = (
             f"{place_of_caller()}: parallel branches make equal calls of {name!r}, and a replay cannot tell these branches apart; "
             "give each call its own key, with run.step(key, ...), @durable.step(key=...) or another argument, or start "
-            "the branches with asyncio.gather, a task group, asyncio.as_completed of a list, or a ThreadPoolExecutor"
+            "one branch for each item of a list, with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
         )
         _warn_once(text)
         for listener in ambiguity_listeners.copy():

@@ -14,15 +14,16 @@ import contextlib
 import contextvars
 import functools
 import inspect
+import queue
 import sys
 import threading
 import types
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._engine.labels import MAIN
 from .branch_labels import BranchLabels, task_or_thread
-from .execution import inside, setting
+from .execution import Attempt, Execution, inside, setting
 from .tasks import branch_of_caller
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ _UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")  # they start tas
 _DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")  # each step has these tasks, which are not branches
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
+_original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_completed
 
 
 class _Parent(NamedTuple):
@@ -57,6 +59,8 @@ def install(function: Callable[..., Any]) -> None:
     names = getattr(inspect.unwrap(function), "__globals__", {})
     if names.get("as_completed") is _original_as_completed:
         names["as_completed"] = _as_completed
+    elif names.get("as_completed") is _original_futures_as_completed:
+        names["as_completed"] = _futures_as_completed
 
 
 @functools.cache
@@ -64,18 +68,25 @@ def _wrap_standard_library() -> None:
     _wrap_submit()
     wrap_create_task(asyncio.BaseEventLoop)
     asyncio.as_completed = asyncio.tasks.as_completed = _as_completed
+    concurrent.futures.as_completed = _futures_as_completed
+    _wrap_queue()
 
 
-def _parent_in(context: contextvars.Context | None) -> _Parent | None:
-    """Return the caller's branch, unless that has no position or belongs to no running scope."""
+def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None:
+    """Return the attempt or the execution to which the caller belongs, unless that has ended."""
     run = context.get(active_run) if context else None
     if not (context and run) or run._own_execution.closed.done():
         return None
     execution, attempt = run._own_execution, context.get(inside)
     if attempt and attempt.execution is execution and attempt not in execution.attempts:
         return None  # a task that has outlived its step
-    scope = attempt if attempt and attempt.execution is execution else execution
-    if scope.branch is None:
+    return attempt if attempt and attempt.execution is execution else execution
+
+
+def _parent_in(context: contextvars.Context | None) -> _Parent | None:
+    """Return the caller's branch, unless that has no position or belongs to no running scope."""
+    scope = _scope_in(context)
+    if not scope or scope.branch is None or (scope.labels.unordered and task_or_thread() in scope.labels.unordered):
         return None
     label = MAIN if branch_of_caller() == scope.branch else scope.labels.by_caller.get(task_or_thread())
     return None if label is None else _Parent(scope.labels, label)
@@ -89,12 +100,20 @@ def wrap_create_task(loop_class: Any) -> None:
     @functools.wraps(create_task)
     def create_task_in_run(loop: Any, coro: Any, *args: Any, **kwargs: Any) -> Any:
         parent = None if getattr(coro, "__qualname__", "") in _DRIVER_TASKS else _parent_in(context_of_run())
-        starter = _asyncio_function_in(sys._getframe(1)) if parent else ""
-        if not parent or starter in _UNORDERED:
+        if not parent:
             return create_task(loop, coro, *args, **kwargs)
+        starter = _asyncio_function_in(sys._getframe(1))
+        is_ordered = starter not in _UNORDERED
         # From Python 3.12 on, wait_for starts no task, and a run must survive that upgrade.
-        label = parent.label if starter == "wait_for" else parent.labels.begin(parent.label, getattr(coro, "__name__", ""))
-        task = create_task(loop, coro, *args, **kwargs)
+        has_own_label = is_ordered and starter != "wait_for"
+        label = parent.labels.begin(parent.label, getattr(coro, "__name__", "")) if has_own_label else parent.label
+        if loop_class is asyncio.BaseEventLoop:
+            task = create_task(loop, coro, *args, **kwargs)
+        else:
+            with _without_position(parent.labels):  # the method may call that of another class, which must not label the task again
+                task = create_task(loop, coro, *args, **kwargs)
+        if not is_ordered:
+            return task
         parent.labels.by_caller[task] = label
         if label != parent.label:
             task.add_done_callback(lambda _: parent.labels.end(label))
@@ -126,6 +145,48 @@ def _start(awaitable: Awaitable[Any]) -> asyncio.Future[Any]:
     return asyncio.ensure_future(awaitable)
 
 
+@contextlib.contextmanager
+def _without_position(labels: BranchLabels) -> Iterator[None]:
+    """Make the caller a new unnumbered branch for the duration of a block."""
+    caller = task_or_thread()
+    before, labels.unordered[caller] = labels.unordered.get(caller), labels.new_unnumbered()
+    try:
+        yield
+    finally:
+        if before and caller in labels.unordered:
+            labels.unordered[caller] = before
+        else:
+            labels.unordered.pop(caller, None)
+
+
+@functools.wraps(_original_futures_as_completed)
+def _futures_as_completed(*args: Any, **kwargs: Any) -> Any:
+    futures, scope = _original_futures_as_completed(*args, **kwargs), _scope_in(context_of_run())
+    return _each_without_position(futures, scope.labels) if scope else futures
+
+
+def _each_without_position(futures: Iterator[Any], labels: BranchLabels) -> Iterator[Any]:
+    """Make each iteration of the caller's loop an unnumbered branch, because threads end in another order in a replay."""
+    for future in futures:
+        with _without_position(labels):
+            yield future
+
+
+def _wrap_queue() -> None:
+    """Make a call in a thread pool a new unnumbered branch with each item from a queue. A replay may give it other items."""
+    get: Callable[..., Any] = queue.Queue.get
+
+    @functools.wraps(get)
+    def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
+        item = get(self, *args, **kwargs)
+        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())  # urllib3 keeps connections in those
+        if scope and (thread := threading.current_thread()) in scope.labels.by_caller:
+            scope.labels.unordered[thread] = scope.labels.new_unnumbered()
+        return item
+
+    queue.Queue.get = get_in_run  # type: ignore[method-assign]
+
+
 def _wrap_submit() -> None:
     """Make ``ThreadPoolExecutor.submit`` pass on the caller's run, and label the call.
 
@@ -150,6 +211,8 @@ def _wrap_submit() -> None:
                     return function(*args, **kwargs)
             finally:
                 labels.pop(thread, None)
+                if parent:
+                    parent.labels.unordered.pop(thread, None)
 
         future = submit(pool, call_in_run)
         if parent:

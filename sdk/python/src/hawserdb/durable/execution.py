@@ -185,7 +185,7 @@ class Execution:
     def branch_of(self, *, is_side: bool) -> Branch:
         """Return the caller's branch."""
         labels = self.labels_of_caller()
-        return Branch(labels.of_caller() if is_side else MAIN, labels)
+        return Branch(labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN, labels, labels.ended)
 
     def may_be_shutdown(self, error: BaseException) -> bool:
         """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""

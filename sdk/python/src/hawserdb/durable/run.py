@@ -102,7 +102,8 @@ class Run:
 
         Args:
             key: Names the step within the run, such as ``f"search {topic}"``. A key that is used again
-                with the same arguments is a new step: ``"status"``, ``"status #2"``.
+                with the same arguments is a new step: ``"status"``, ``"status #2"``. Each parallel branch
+                gets its own results for such a key.
             call: The function.
             *args: Its arguments.
             once: Never repeat the call without a person's answer. After a crash or a timeout the run
@@ -129,7 +130,8 @@ class Run:
         return cast("T", self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        return self._perform(StepCall(key, call, args, policy))
+        """Perform a step of an adapter. Parallel agents with one key are refused, because approvals would not tell them apart."""
+        return self._perform(StepCall(key, call, args, policy, is_exclusive=True))
 
     def _perform(self, call: StepCall) -> Any:
         step = Step(self._execution, call)
@@ -214,6 +216,10 @@ class Run:
         scope, branch = execution.scope(), execution.branch_of(is_side=execution.is_side(branch_of_caller()))
         if branch.label == UNNUMBERED:
             execution.labels_of_caller().check_unnumbered_call(str(question), str(question), branch.name)
+            with execution.journal.changing:
+                doubt = scope.doubt_about_question(str(question), branch)
+            if doubt:
+                execution.ask(kinds.CHANGED, doubt, ["continue"])
         with execution.journal.changing:
             return printable(scope.number_question(str(question), branch))
 
@@ -480,7 +486,7 @@ class AsyncRun:
         return await self.sync._perform_async(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs))
 
     async def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        return await self.sync._perform_async(StepCall(key, call, args, policy))
+        return await self.sync._perform_async(StepCall(key, call, args, policy, is_exclusive=True))
 
     async def stream(self, value: Any) -> None:
         """Append a value to the run's output stream. See :meth:`durable.Run.stream` for parameters and errors."""

@@ -62,6 +62,7 @@ class StepCall:
     policy: Policy
     kwargs: Mapping[str, Any] = field(default_factory=dict)
     is_keyless: bool = False  # the key is only the function's name, and the arguments identify the step
+    is_exclusive: bool = False  # as in Operation
     compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
     origin: Origin = Origin()  # noqa: RUF009  # immutable
     full_name: str = ""  # by default that of the function
@@ -85,6 +86,13 @@ def flatten(args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Any]:
     return [*args, *(part for name in sorted(kwargs) for part in (f"{name}=", kwargs[name]))]
 
 
+def _identity_of(op: Operation) -> Hashable:
+    """Return a value that is equal for operations that only their branches distinguish."""
+    if op.has_key:
+        return ("key", op.name)
+    return (op.previous, op.deadline) if op.kind is Kind.RECEIVE else (op.function, op.args, op.origin.state)
+
+
 class Step:
     """One step of one execution. Call admit, then work if admit returns True, then leave and outcome."""
 
@@ -101,9 +109,8 @@ class Step:
         self._command: commands.Command | None = None
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
         op = self._operation()
-        if op.is_side and op.branch.label == UNNUMBERED and not (op.has_key or op.kind is Kind.SLEEP):
-            identity: Hashable = (op.previous, op.deadline) if op.kind is Kind.RECEIVE else (op.function, op.args, op.origin.state)
-            execution.labels_of_caller().check_unnumbered_call(op.name, identity, op.branch.name)
+        if op.branch.name.startswith(UNNUMBERED) and op.kind is not Kind.SLEEP:
+            execution.labels_of_caller().check_unnumbered_call(op.name, _identity_of(op), op.branch.name)
         self._state = scopes.Step(self._scope, op)
         self._feed(events.Reached())
 
@@ -125,10 +132,11 @@ class Step:
             origin=call.origin,
             once=self.policy.once,
             is_timed=bool(self.policy.timeout),
+            is_exclusive=call.is_exclusive,
             deadline=call.deadline,
             default=call.default,
             child=call.child.source if call.child else "",
-            line=functions.line_of_caller() if call.kind in (Kind.SLEEP, Kind.RECEIVE) and call.is_keyless else "",
+            line=functions.line_of_caller() if call.kind in (Kind.SLEEP, Kind.RECEIVE) else "",
             previous=previous.get() or "",
             handles=execution.handled(),
             is_side=is_side,

@@ -288,7 +288,13 @@ class WorkflowFunction(Callee[P, R]):
         if self._run_tags:
             raise Invalid(f"the runs of the series {name!r} cannot have tags; call every() without with_tags()")
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
-        self._series[name] = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
+        series = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
+        if name in self._series and self._series[name].schedule.text != series.schedule.text:
+            log.error(
+                "workflow %r has two schedules for the series %r, and only the last one applies; give each its own name",
+                *(self.name, name),
+            )
+        self._series[name] = series
 
     @overload
     def run(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...

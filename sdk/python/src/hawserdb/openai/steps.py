@@ -102,7 +102,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             return {"output": [_plain(item) for item in answer.output], **rest}
 
         steps.overrides.restore()
-        record = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
+        record = await steps.run._step(steps.next("answer"), ask, steps.compared(system_instructions, input), Policy())
         steps.overrides.apply(_tools_in(args, kwargs), record["output"])
         answer = ANSWER.validate_python({**record, "output": []})
         answer.output = [compat.restore(TResponseOutputItem, item) for item in record["output"]]
@@ -125,7 +125,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
         steps.overrides.restore()
         step = asyncio.ensure_future(
-            steps.run.step(steps.next("streamed answer"), ask, *steps.compared(system_instructions, input))
+            steps.run._step(steps.next("streamed answer"), ask, steps.compared(system_instructions, input), Policy())
         )
         step.add_done_callback(lambda _: live.put_nowait(None))
         step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the consumer may have stopped reading

@@ -14,6 +14,7 @@ from typing import TypeVar
 
 from ..durable import AsyncRun
 from ..durable.execution import inside, setting
+from ..durable.policy import Policy
 from ..durable.run import current
 
 FORMAT = 4  # the first run format with these steps
@@ -46,4 +47,4 @@ async def step(name: str, call: Callable[[], Awaitable[T]]) -> T:
     counts = _counts.setdefault(run, collections.Counter())
     counts[name] += 1
     key = f"{name} {counts[name]}"
-    return await run.step(key, work, key)
+    return await run._step(key, work, [key], Policy())
