@@ -20,14 +20,16 @@ import dataclasses
 import enum
 import json
 import weakref
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from typing import Any
 
 from .._codec.values import printable
 from .._engine.journal import Record, has_outcome, name_of_question, short_digest
+from .._engine.labels import ANY, Branch, label_of
 from .._engine.questions import text_in_step
 from ..durable import AsyncRun, Run
-from .old_texts import names_call
+from ..durable.tasks import branch_of_caller
+from .old_texts import is_approval, names_call
 
 YES, NO = "yes", "no"
 
@@ -123,8 +125,31 @@ class Approvals:
 
     def next_record(self, key: str) -> Record:
         """Return the record that the next step with a key will take, or an empty record."""
-        count, key = self._uses_of(key), self._scope.prefix + key
-        return self._journal.step(f"{key} #{count + 1}" if count else key) or {}
+        with self._journal.changing:
+            return self._scope.next_record(self._scope.prefix + key, self._branch())
+
+    def has_skipped_question(self, call: ToolCall) -> bool:
+        """Report whether the workflow's own question may have held a call back, and a replay has not reached that question.
+
+        The model's request for the call must come from a record. The call has then not begun, although a branch that waits
+        for the agent has asked something later, as it does for an interrupt of the framework.
+        """
+        with self._journal.changing:
+            if not self._journal.questions or any(self.next_record(key) for key in call.keys):
+                return False
+            branches = {ANY, *self._run._execution.labels_of_caller().lineage(self._branch().label)}
+            return any(self._is_skipped(text, branches) for text in self._journal.questions)
+
+    def _is_skipped(self, text: str, branches: Container[str]) -> bool:
+        name = name_of_question(text)
+        entry = self._journal.about.get("asked", {}).get(name)  # only the program's questions have entries
+        if entry is None or name in self._scope.reached or "call" in entry or is_approval(text):
+            return False
+        return entry.get("step", "") == self._scope.outer and label_of(entry) in branches
+
+    def _branch(self) -> Branch:
+        execution = self._run._execution
+        return execution.branch_of(is_side=execution.is_side(branch_of_caller()))
 
     def _decided(self, call: ToolCall) -> bool | None:
         """Return whether a call may run, or None if its next question decides that."""

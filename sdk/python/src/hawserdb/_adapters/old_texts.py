@@ -8,6 +8,11 @@ from __future__ import annotations
 from .._codec.values import printable
 
 
+def is_approval(question: str) -> bool:
+    """Report whether a question asks for the approval of any call."""
+    return "). Allow it?" in question and " wants to call " in question
+
+
 def names_call(question: str, tool: str | None, call_id: str | None) -> bool:
     """Report whether a question asks for the approval of a call, whatever its agent and arguments are."""
     return printable(f" ({call_id}). Allow it?") in question and printable(f" wants to call {tool} with ") in question

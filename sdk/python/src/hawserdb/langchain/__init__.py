@@ -23,6 +23,7 @@ from .._base.extra import extra
 from .._codec import state as _state
 from ..durable import AsyncRun, Run
 from ..durable.execution import inside, setting
+from ..durable.policy import Policy
 
 with extra("langchain"):
     import langchain as _  # noqa: F401  # a missing framework needs other advice than an unsupported release
@@ -66,6 +67,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
         self._counts: collections.Counter[str] = collections.Counter()
         self._decisions: dict[tuple[int, str, str], bool] = {}  # whether each call that needs an approval may run
+        self._is_replaying = True  # the last response of the model came from a record
         self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
         token = secrets.token_hex(8)
@@ -78,9 +80,11 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the recorded response, or call the model."""
 
         def ask(_: Any) -> Any:
+            self._is_replaying = False
             with self._streaming():
                 return _dump(handler(request))
 
+        self._is_replaying = True
         step = self._tracked(self._sync, MODEL, request)
         return _answer(request, step.call(self._next("answer"), ask, [self._asked(request)]))
 
@@ -90,9 +94,11 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return the recorded response, or call the model."""
 
         async def ask(_: Any) -> Any:
+            self._is_replaying = False
             with self._streaming():
                 return _dump(await handler(request))
 
+        self._is_replaying = True
         step = self._tracked(self._async, MODEL, request)
         return _answer(request, await step.acall(self._next("answer"), ask, [self._asked(request)]))
 
@@ -130,6 +136,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             call = _call_of(request)  # only its arguments show that a call repeats a refused call
         except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
             call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
+        if self._is_replaying and Approvals(self._run).has_skipped_question(call):  # as if HumanInTheLoopMiddleware was removed
+            return True
         return Approvals(self._run).recorded(call) is Recorded.QUESTION
 
     def _decision_key(self, request: ToolCallRequest) -> tuple[int, str, str]:
@@ -218,7 +226,8 @@ def _record_other_calls() -> None:
         if not (record := _other_call()):
             return call()
         middleware, key = record
-        return load(middleware._blocking.step(key, lambda _: dump(call()), [middleware._compared(batch) for batch in messages]))
+        compared = [middleware._compared(batch) for batch in messages]
+        return load(middleware._blocking._step(key, lambda _: dump(call()), [compared], Policy()))
 
     async def arecorded(call: Callable[[], Awaitable[LLMResult]], messages: list[list[BaseMessage]]) -> LLMResult:
         if not (record := _other_call()) or not isinstance(record[0]._run, AsyncRun):
@@ -228,7 +237,8 @@ def _record_other_calls() -> None:
         async def ask(_: Any) -> Any:
             return dump(await call())
 
-        return load(await middleware._async.step(key, ask, [middleware._compared(batch) for batch in messages]))
+        compared = [middleware._compared(batch) for batch in messages]
+        return load(await middleware._async._step(key, ask, [compared], Policy()))
 
     compat.wrap_chat_models(recorded, arecorded)
 
