@@ -87,7 +87,7 @@ def function_of(op):
 
 
 def line_of(op):
-    return f"{op['id']} {op['hours']}"
+    return f"{op['id']} {op['hours']} {programs.key_of(op)}"
 
 
 class World:
@@ -139,6 +139,7 @@ class Process:
         code = Code(f"v{version}", functions.__contains__, lines.__contains__)
         self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
         self.labels, self.racing = set(), []  # of the running tasks; the tasks that continue in a random order
+        self.ended = set()  # the labels of the other tasks
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
         self.pending, self.timers = [], {}  # the slow work that the world has yet to end, and the time of each wait
         self.listeners = self.connections = self.calls = 0
@@ -185,6 +186,7 @@ class Process:
                 task.is_done = task.is_ready is None
                 if task.is_done:
                     self.labels.discard(task.label)
+                    self.ended.add(task.label)
             if self.racing:
                 self.racing.pop(self.rng.randrange(len(self.racing)))
                 continue
@@ -291,7 +293,7 @@ class Process:
         self.connections -= 1
 
     def ask(self, task, op):
-        text, branch = f"{op['id']}?", Branch(task.label, self.labels)
+        text, branch = f"{op['id']}?", Branch(task.label, self.labels, self.ended)
         self.feed(self.engine.root, events.Asked(text, task.previous, bool(task.handles), task.is_side, branch))
         task.previous, asked = name_of_question(text), self.journal.questions.setdefault(text, {})
         if "answer" not in asked:
@@ -304,15 +306,15 @@ class Process:
 
     def operation(self, task, op):
         fields = {"previous": task.previous, "handles": task.handles, "is_side": task.is_side, "is_async": self.is_async}
-        fields["branch"] = Branch(task.label, self.labels)
+        fields["branch"] = Branch(task.label, self.labels, self.ended)
         kind, source = Kind(op["kind"]), op.get("pool", op)
         if op["kind"] in programs.WAITS:
-            name = f"(sleep {op['id']})" if op.get("key") else SLEEP if kind is Kind.SLEEP else RECEIVE
+            name = f"(sleep {programs.key_of(op)})" if op.get("key") else SLEEP if kind is Kind.SLEEP else RECEIVE
             fields |= {"deadline": Deadline(op["hours"] * HOUR), "default": {"result": None}, "line": line_of(op)}
             return Operation(kind, name, "key" in op, "none", lambda _: False, **fields)
         function, has_key = function_of(source), kind is Kind.STEP and not op.get("style")
         has_new_argument = op.get("edit") == "argument" and "old_id" in op
-        name = op["old_id" if has_new_argument else "id"] if has_key else function.partition(":")[2]
+        name = op["old_id" if has_new_argument else "id"] if has_key and not op.get("is_key") else function.partition(":")[2]
         args = op["id"] + task.key if "pool" in op else "chain" if has_new_argument else "rope"
         if function.startswith("services:"):
             state = f"counter {self.calls % 2}" if self.shares_object and not task.is_side else op["id"]

@@ -20,7 +20,7 @@ HOSTS = ["sqlite", "sqlalchemy", "heartbeat", "subprocess"]
 HOMES, NAMES = ["stock", "fraud", "billing"], ["check", "charge", "fetch", "notify", "reserve", "ship", "audit", "rank"]
 EDITS = {
     "step": ["add", "add", "add", "remove", "remove", "swap", "rename", "rekey", "argument", "move"],
-    "sleep": ["add", "remove", "swap", "duration"],
+    "sleep": ["add", "remove", "swap", "duration", "key"],
     "receive": ["add", "remove", "remove", "swap"],
     "ask": ["add", "remove", "swap"],
     "child": ["add", "remove", "swap"],
@@ -126,7 +126,7 @@ class Generator:
             waits = [self.op(wait, is_async, 2, True) for wait in rng.sample(programs.WAITS, rng.randint(0, 2))]
             op["body"] = [*waits, *(self.head("step") | self.function(is_async) for _ in range(2 - len(waits)))]
         elif kind == "pool":
-            op |= self.function(is_async) | self.some(chained=0.7, jitter=0.6) | {"width": rng.randint(1, 3)}
+            op |= self.function(is_async) | self.some(chained=0.7, jitter=0.6, keyed=0.5) | {"width": rng.randint(1, 3)}
             op |= rng.choice([{}, {"group": True}, {"as_completed": True}, {"as_completed": True}])
             op["body"] = [self.head("item") for _ in range(rng.randint(3, 4) if "chained" in op else rng.randint(4, 8))]
             self.size -= 0 if "chained" in op else len(op["body"])
@@ -157,7 +157,9 @@ class Generator:
             op = ops[min(self.rng.randrange(len(ops)), self.rng.randrange(len(ops)))]
             op["edit"] = self.rng.choice(EDITS[op["kind"]])
             op.pop("kept", None)  # from an earlier edit
-            if op["edit"] == "duration" and self.rng.random() < 0.6:  # the anchor of the wait changes too
+            if op["edit"] == "key":
+                op["key"] = True
+            if op["edit"] in ("duration", "key") and self.rng.random() < 0.6:  # the anchor of the wait changes too
                 body = next(body for body in bodies if op in body)
                 step = self.head("step") | self.function(is_async=False) | {"edit": self.rng.choice(["add", "add", "remove"])}
                 body.insert(body.index(op), step)

@@ -17,6 +17,7 @@ Each operation has a unique ``id`` and one of these kinds:
     pool     runs the steps of its ``body``, which share a function, ``width`` at a time: with gather, ``as_completed``,
              a task ``group`` or threads. If it is ``chained``, each branch first makes a call that equals those of the other
              branches, and passes the result to its step. With ``jitter``, the branches race for those calls.
+             If it is ``keyed``, those calls share a key of ``run.step``.
     connect  waits for the world outside of any step
     fork     maps a decorated step over a pool of forked processes
 
@@ -37,7 +38,7 @@ Op = dict[str, Any]
 # The keys that the shrinker may delete.
 OPTIONAL = {"async", "style", "host", "once", "stream", "failure", "handler", "edit", "kept", "key", "spawn", "as_completed"}
 OPTIONAL |= {"announce", "uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
-OPTIONAL |= {"group", "chained", "jitter"}
+OPTIONAL |= {"group", "chained", "jitter", "keyed"}
 
 WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")
@@ -72,6 +73,8 @@ def _edited(op: Op, version: int) -> Op:
         op["home"] += "_moved"
     elif edit == "duration":
         op["hours"] += 0.5
+    elif edit == "key":
+        op["key"] = "_again"
     return op
 
 
@@ -83,13 +86,19 @@ def operations(body: list[Op]) -> Iterator[Op]:
             yield from operations(list(inner))
 
 
+def key_of(sleep: Op) -> str:
+    """Return the key of a sleep, or an empty string."""
+    suffix = sleep.get("key")
+    return sleep["id"] + ("" if suffix is True else suffix) if suffix else ""
+
+
 def steps_of(pool: Op, item: Op) -> list[Op]:
     """Return the steps of one branch of a pool."""
     step = {**pool, **item, "kind": "step", "pool": pool}
     if not pool.get("chained"):
         return [step]
-    key = {"kind": "step", "id": f"{item['id']}key", "home": "keys", "name": f"{pool['id']}_key", "style": "decorated"}
-    return [key | {"is_key": True}, step]
+    key = {"kind": "step", "id": f"{item['id']}key", "home": "keys", "name": f"{pool['id']}_key", "is_key": True}
+    return [key if pool.get("keyed") else key | {"style": "decorated"}, step]
 
 
 def workflows_of(roots: list[Op]) -> Iterator[Op]:
@@ -137,6 +146,8 @@ def _is_well_formed(workflow: Op) -> bool:
             return False  # what the other branches do after the error depends on timing
         if sum(any(inner["kind"] == "receive" for inner in branch) for branch in branches) > 1:
             return False  # either branch may get a message
+        if op.get("edit") == "key" and "key" not in op:
+            return False
         if op["kind"] in ("race", "pool") and len(op["body"]) < 2:
             return False
         if op.get("edit") in ("rename", "rekey", "move") and op.get("style") not in _EDITABLE_STYLES[op["edit"]]:
@@ -161,11 +172,16 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
         else:
             segments[-1] += operations([op])
     for segment in segments:
-        waits = collections.Counter(op["kind"] for op in segment if op["kind"] in WAITS and "key" not in op)
+        waits = collections.Counter(op["kind"] for op in segment if _needs_its_place(op))
         edited = [op for op in segment if "edit" in op]
         if edited and max(waits.values(), default=0) > 1:
             return False
     return True
+
+
+def _needs_its_place(op: Op) -> bool:
+    """Report whether an operation is a wait that no key identifies in both versions."""
+    return op["kind"] in WAITS and ("key" not in op or op.get("edit") == "key")
 
 
 def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
@@ -174,7 +190,7 @@ def _moves_wait_back(old: list[Op], new: list[Op]) -> bool:
     return any(
         second["kind"] in ANCHORS
         and positions[first["id"]] > positions[second["id"]]
-        and any(op["kind"] in WAITS and "key" not in op for op in operations([first]))
+        and any(_needs_its_place(op) for op in operations([first]))
         for first, second in itertools.combinations([op for op in old if op["id"] in positions], 2)
     )
 

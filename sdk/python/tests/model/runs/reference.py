@@ -152,8 +152,9 @@ class Run:
         recorded = [
             op for name, op in self.ops().items() if op["kind"] in programs.WAITS and self.records[name].earliest < math.inf
         ]
-        gone = [op for op in recorded if op["id"] not in current or (op.get("edit") == "duration" and has_two_edits)]
-        return any(op["kind"] == old["kind"] for op in self.pending() for old in gone if "key" not in old)
+        changes = ("key", "duration") if has_two_edits else ("key",)
+        gone = [op for op in recorded if op["id"] not in current or op.get("edit") in changes]
+        return any(op["kind"] == old["kind"] for op in self.pending() for old in gone)
 
     def violation(self, invariant: Invariant, check: str, text: str) -> Violation:
         return Violation(invariant, check, f"run {self.name}: {text}")

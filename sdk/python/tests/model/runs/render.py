@@ -141,7 +141,7 @@ class Renderer:
         return self.report(op, self.call(op, f'"{key}"', 'Order("chain")' if has_new_argument else "order"))
 
     def render_sleep(self, op: Op) -> list[str]:
-        key = f', key="{op["id"]}"' if op.get("key") else ""
+        key = f', key="{programs.key_of(op)}"' if op.get("key") else ""
         return self.report(op, f"run.sleep(timedelta(hours={op['hours']}){key})")
 
     def render_receive(self, op: Op) -> list[str]:
@@ -183,11 +183,13 @@ class Renderer:
         if not op.get("chained"):
             return [*lines, f"at(item).saw({self.wait}{self.call(op, 'item', 'item')})"]
         function, host = f"{op['id']}_key", "await hosts.client" if self.is_async else "hosts.call"
-        self.homes["keys"].append(f"@durable.step\n{self.definition} {function}(at):\n    return {host}(at, hosts.operation.get())")
+        definition = f"{self.definition} {function}(at):\n    return {host}(at, hosts.operation.get())"
+        self.homes["keys"].append(definition if op.get("keyed") else f"@durable.step\n{definition}")
+        call = f'run.step("{function}", keys.{function}, at)' if op.get("keyed") else f"keys.{function}(at)"
         return [
             *lines,
             'hosts.operation.set(f"{item}key")',
-            f'at(f"{{item}}key").saw(key := {self.wait}keys.{function}(at))',
+            f'at(f"{{item}}key").saw(key := {self.wait}{call})',
             f"at(item).saw({self.wait}{self.call(op, 'item', 'item, key')})",
         ]
 
