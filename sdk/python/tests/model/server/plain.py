@@ -18,7 +18,7 @@ from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.store.memory import InMemoryStore
 from langgraph.types import Command, StateSnapshot
 
-from hawserdb.langgraph.server.compat import allow_subgraphs_without_checkpoints
+from hawserdb.langgraph.server import compat
 from model.graphs.application import human_text, wait
 from model.graphs.grammar import Part
 from model.graphs.kit import Halt
@@ -40,7 +40,8 @@ class Plain:
     """Performs requests. ``configurable`` has the thread's id, and the keys that the server adds for a user."""
 
     def __init__(self, plan: Plan, path: pathlib.Path, configurable: Part) -> None:
-        allow_subgraphs_without_checkpoints()  # otherwise LangGraph fails on such a subgraph with the durability sync
+        # LangGraph fails on such a subgraph with the durability sync. The package of 0.4.0 lacks this fix.
+        getattr(compat, "allow_subgraphs_without_checkpoints", lambda: None)()
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self._plan, self._configurable = plan, configurable

@@ -78,6 +78,7 @@ ROUTES = """from contextlib import asynccontextmanager
 
 from langgraph_sdk import get_client
 from starlette.applications import Starlette
+from starlette.middleware.base import BaseHTTPMiddleware
 from starlette.responses import JSONResponse
 from starlette.routing import Route
 
@@ -102,6 +103,7 @@ async def threads(request):
 
 
 app = Starlette(routes=[Route("/own/graphs", graphs), Route("/own/threads", threads)], lifespan=lifespan)
+app.add_middleware(BaseHTTPMiddleware, lambda request, call_next: call_next(request))
 """
 
 

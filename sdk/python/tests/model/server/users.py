@@ -33,7 +33,7 @@ class User:
 
     def __init__(self, name: str, deployment: Deployment, *, is_isolated: bool) -> None:
         self.name, self.secret, self.deployment = name, SECRETS[name], deployment
-        self.headers = {"Content-Type": "application/json", "Authorization": f"{name} {self.secret}"}
+        self.headers = {"Content-Type": "application/json", "Authorization": f"{name} {self.secret}", "X-Session": self.secret}
         self._foreign = [secret for other, secret in SECRETS.items() if other != name and is_isolated]
 
     def inspect(self, source: str, received: str) -> None:
