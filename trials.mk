@@ -76,6 +76,18 @@ aegra-tests: build ## run Aegra's end-to-end tests against the LangGraph server;
 	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" bench/requirements-aegra.txt tests/aegra/requirements.txt) && \
 	PYTHONPATH=src:bench HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" tests/aegra/run.py
 
+projects: build ## serve public LangGraph projects through a kill and a SIGTERM; ONLY selects, and PROJECTS_GIT names a folder with their repositories
+	cd sdk/python && source ../../.ci/pythons && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" tests/projects/requirements.txt) && \
+	PYTHONPATH=src PROJECTS_GIT='$(abspath $(PROJECTS_GIT))' HAWSER_BINARY='$(CURDIR)/bin/hawser' \
+		"$$tools/bin/python" tests/projects/run.py '$(CACHE)hawser-projects' $(ONLY)
+
+server-oldest: build ## test the LangGraph server with LangGraph 1.2
+	cd sdk/python && source ../../.ci/pythons && \
+	tools=$$(environment '$(PYTHON_DIR)' "$${pythons[-1]}" requirements-dev.txt tests/frameworks/requirements-langgraph-1.2.txt) && \
+	PYTHONPATH=src HAWSER_BINARY='$(CURDIR)/bin/hawser' "$$tools/bin/python" -m pytest -p no:cacheprovider \
+		tests/frameworks/test_server_{api,factories,faults,results}.py
+
 neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
