@@ -31,12 +31,11 @@ from ._saver import ServerSaver, ServerStore, cluster_clock
 from ._user import user_for_graphs
 from ._user_store import UserStore
 from ._wire import Json, id_of
-from .compat import ambient_store, copy_of, has_handlers, server_runtime
+from .compat import IS_RUN, ambient_store, copy_of, has_handlers, server_runtime
 
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 # A client cannot set these keys. RemoteGraph forwards those of its own process, so they are dropped instead of refused.
-RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", "__is_for_")
-IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were written for LangGraph's server read this key
+RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", IS_RUN)
 IDS = ("thread_id", "run_id", "assistant_id", "graph_id")
 
 
@@ -93,7 +92,7 @@ class Backend:
         self.drained = asyncio.Event()
         """Set when the worker has stopped. The readers of streams then reconnect to another process."""
         self.grace = math.inf
-        """The seconds after which a draining worker gives up its runs."""
+        """The seconds after which a draining worker gives up its runs. That would cancel nodes, so the command exits instead."""
         self.attempts: set[tuple[str, str, int]] = set()
         """The thread id, run id and number of each running attempt."""
 

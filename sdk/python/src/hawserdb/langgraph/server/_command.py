@@ -38,7 +38,6 @@ from ._reload import Reloader
 MAX_GRACE = 86400  # seconds
 EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting process are no crashes
 CLEANUP = 4.0  # further seconds for requests and the project's lifespan, if no run outlasts the grace period
-MARGIN = 60.0  # seconds by which the worker's own timeout, which cancels nodes, follows the exit
 
 
 class _Server(uvicorn.Server):
@@ -182,7 +181,6 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
         reloader.restart_after_change()
     backend: Backend = app.state.backend
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
-    backend.grace = grace + MARGIN
     config = uvicorn.Config(
         app, host, port, ws="auto" if backend.project.app else "none", lifespan="on", timeout_graceful_shutdown=int(grace) + 2
     )

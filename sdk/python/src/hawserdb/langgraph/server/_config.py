@@ -24,7 +24,7 @@ MIN_SIMILARITY = 0.75  # of an unknown key to a known key, from which the unknow
 
 # These keys describe how to build an image, so they do not concern a running server.
 BUILD = ("$schema", "python_version", "node_version", "api_version", "base_image", "image_distro", "dockerfile_lines", "source")
-INSTALL = ("pip_config_file", "pip_installer", "keep_pkg_tools", "_INTERNAL_docker_tag")
+INSTALL = ("pip_config_file", "pip_installer", "keep_pkg_tools")
 REFUSED = {
     "ui": "remove the key, and render the components in your frontend",
     "webhooks": "remove the key, and call the URL from the graph's last node",
@@ -141,7 +141,11 @@ class Config:
     @property
     def is_for_aegra(self) -> bool:
         """Whether the project was written for Aegra."""
-        return "aegra" in self.file.name
+        return _is_for_aegra(self.file)
+
+
+def _is_for_aegra(file: pathlib.Path) -> bool:
+    return "aegra" in file.name  # such as aegra.prod.json
 
 
 def checked_ttl(given: object) -> Json:
@@ -187,7 +191,7 @@ class _Parser:
             if top.get(key) or (key == "encryption" and key in top):
                 self._refuse(f"{key} is not supported; {remedy}")
         checkpointer = self._storage("checkpointer", top.get("checkpointer", {}), CHECKPOINTER, "threads")
-        env = top.get("env", ".env" if self._file.name == AEGRA_FILE else {})  # Aegra always reads that file
+        env = top.get("env", ".env" if _is_for_aegra(self._file) else {})  # Aegra always reads that file
         return Config(
             file=self._file,
             graphs=self._graphs(top.get("graphs", {})),

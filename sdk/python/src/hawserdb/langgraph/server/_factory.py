@@ -122,7 +122,7 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
     is_model = isinstance(schema, type) and issubclass(schema, BaseModel)
     if not is_model and not (isinstance(schema, type) and dataclasses.is_dataclass(schema)):
         return context or (configurable if schema or configurable else None)
-    names = list(schema.model_fields) if is_model else [field.name for field in dataclasses.fields(schema) if field.init]
+    names = schema.model_fields if is_model else signature_of(schema).parameters
     if context:  # a dataclass ignores further keys as a model does, because a factory and its graph can have different schemas
         return schema(**(context if is_model else pick(context, names)))
     try:

@@ -113,13 +113,12 @@ class Importer:
 
     def _describe(self, error: BaseException) -> str:
         """Return the cause of a failed import, with its place in the project and a remedy."""
-        frames = list(traceback.walk_tb(error.__traceback__))
-        places = [(pathlib.Path(frame.f_code.co_filename), line) for frame, line in frames]
+        places = [(pathlib.Path(frame.filename), frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
         own = [(file, line) for file, line in places if file.is_relative_to(self._folder) and "site-packages" not in file.parts]
         where = f"{own[-1][0].relative_to(self._folder)}, line {own[-1][1]}," if own else "the import"
         missing = (error.name or "") if isinstance(error, ModuleNotFoundError) else ""
-        for module in (missing, *(frame.f_globals.get("__name__", "") for frame, _ in frames)):
-            if server := OTHER_SERVERS.get(package := module.partition(".")[0]):
+        for package in (missing.partition(".")[0], *(part for file, _ in places for part in file.parts)):
+            if server := OTHER_SERVERS.get(package):
                 return f"{where} needs {package}, which is a part of {server}; {PUBLIC_APIS}"
         if missing and "." not in missing:
             remedy = f"install the project's dependencies for {sys.executable}, or add the module's folder to dependencies"

@@ -19,6 +19,8 @@ from ..compat import RUNTIME
 LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2.25")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
+IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were written for LangGraph's server read this key
+
 LANGGRAPH.refuse_newer()
 
 _LOOP, _NODE = "langgraph.pregel._loop.PregelLoop", "langgraph.pregel._read.PregelNode"
@@ -102,17 +104,17 @@ class _AmbientConfig(dict[str, Any]):
     """A config that answers lookups but lists no items. A graph therefore inherits nothing from it, and keeps its own store."""
 
     def __init__(self, entries: Mapping[str, Any]) -> None:
-        self._entries = entries
+        self.entries = entries
 
     def __bool__(self) -> bool:
         return True
 
     def __missing__(self, key: str) -> object:
-        return self._entries[key]
+        return self.entries[key]
 
     def get(self, key: str, default: Any = None, /) -> Any:
         """Return an entry, or ``default``."""
-        return self._entries.get(key, default)
+        return self.entries.get(key, default)
 
 
 @contextlib.contextmanager
