@@ -267,7 +267,9 @@ class Records:
     def _add_value_tags(self, name: str) -> None:
         """Save a record of release 0.4.0 again if its metadata has values that are no strings. This blocks."""
         agent: Any = self.hawser.sync.agent(name)
-        if (record := agent.load(default=None)) and record["metadata"] != only_strings(record["metadata"]):
+        record = agent.load(default=None)
+        # A save would hide that a marked record was undeleted. The server saves that record when it drops the mark.
+        if record and not record.get("is_deleted") and record["metadata"] != only_strings(record["metadata"]):
             with contextlib.suppress(Conflict, NotFound):
                 agent.save(record, tags=self._tags(name, record), order=_order(record))
 

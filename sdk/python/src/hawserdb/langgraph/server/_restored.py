@@ -22,7 +22,7 @@ from ._auth import SERVER, Caller
 from ._backend import Backend
 from ._records import PREFIX, Records, due_of, log, retried
 from ._state import checkpoint_id_of, questions, snapshot, status_of
-from ._wire import Json
+from ._wire import Json, pick
 
 NO_VERSION = 0  # replaces the version at which a run began, so that a cancellation rolls nothing back
 
@@ -68,7 +68,9 @@ async def reconcile(backend: Backend, thread_id: str, caller: Caller = SERVER, *
         thread = dict(stored)
         if not thread.get("is_deleted"):
             thread["open"] = [entry for entry in stored["open"] if await _has_request(records, thread_id, entry)]
-            thread["status"] = "busy" if thread["open"] else await _status(backend, stored, caller)
+            if was_restored and not thread["open"]:
+                thread |= await _graph_of_checkpoints(backend, thread_id)
+            thread["status"] = "busy" if thread["open"] else await _status(backend, {**thread, "open": stored["open"]}, caller)
         if was_restored:
             thread["open"] = [{**entry, "version": NO_VERSION} for entry in thread["open"]]
             thread["attempt"] = max(thread["attempt"], agent.head)  # the stream keeps the events of later attempts
@@ -106,6 +108,13 @@ async def _renew(records: Records, kind: str, key: str) -> None:
 
 async def _has_request(records: Records, thread_id: str, entry: Json) -> bool:
     return "request" in (await records.find("runs", thread_id, entry["run_id"]))[1]
+
+
+async def _graph_of_checkpoints(backend: Backend, thread_id: str) -> Json:
+    """Return the ids of the graph that has saved the newest checkpoint. A record from before its first run names none."""
+    saved = await backend.saver.aget_tuple({"configurable": {"thread_id": thread_id}})
+    ids = pick(saved.metadata, ("graph_id", "assistant_id")) if saved else {}
+    return ids if ids.get("graph_id") in backend.project.graphs else {}
 
 
 async def _outcome(records: Records, thread_id: str, run_id: object) -> Json:

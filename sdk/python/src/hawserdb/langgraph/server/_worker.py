@@ -39,7 +39,6 @@ async def work(backend: Backend) -> None:
     excuses, last_attempt = Excuses(backend), asyncio.Lock()
 
     async def step(turn: AsyncServeTurn[Json]) -> None:
-        turn.sync._stream.drops_if_full = False  # EventWriter handles a full stream, and readers keep the stored events
         await Attempt(backend, turn, excuses).make(last_attempt)
 
     async with excuses.saving(backend.draining):
