@@ -371,6 +371,9 @@ class Agent:
                 self.head, self._seen, self._lost = 0, None, None
             raise
         if answer.status == 304:
+            generations = {seen.partition(".")[0] for seen in (self._seen, answer._fields.get("hawser-seen")) if seen}
+            if len(generations) > 1:  # the cluster was restored, so the number can name another state, and a write would fail
+                return self._load(read, version=version, label=label, wait=wait)
             raise Unchanged
         number = int(answer._fields["etag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
