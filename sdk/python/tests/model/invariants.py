@@ -25,6 +25,7 @@ class Invariant(enum.Enum):
     COST = 12
     VERDICTS = 13
     TURNS = 14
+    ERASURE = 15
 
 
 class Violation(Exception):

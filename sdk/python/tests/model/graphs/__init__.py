@@ -6,10 +6,13 @@
 from __future__ import annotations
 
 import importlib
+import random
 from typing import TYPE_CHECKING
 
-from model.graphs.grammar import OPTIONAL, generate
+from model.graphs import grammar
 from model.graphs.source import sources
+from model.operations import OPTIONAL as OPERATOR_OPTIONAL
+from model.operations import grammar as operations
 from model.served.toolchain import typescript_package
 
 if TYPE_CHECKING:
@@ -17,6 +20,12 @@ if TYPE_CHECKING:
     from model.stage import Stage
 
 __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]
+
+OPTIONAL = (*grammar.OPTIONAL, *OPERATOR_OPTIONAL)
+
+
+def generate(rng: random.Random) -> Plan:
+    return operations.maybe_with_operator(grammar.generate(rng), rng, is_served=False)
 
 
 def prepare() -> None:
@@ -28,5 +37,9 @@ def prepare() -> None:
 
 def play(plan: Plan, stage: Stage) -> None:
     from model.graphs.player import Player
+    from model.operations import director, embedded
 
-    Player(plan, stage).play()
+    if operations.has_operator(plan):
+        director.play(plan, stage, embedded.Embedded)
+    else:
+        Player(plan, stage).play()

@@ -6,9 +6,12 @@
 from __future__ import annotations
 
 import importlib
+import random
 from typing import TYPE_CHECKING
 
-from model.server.grammar import OPTIONAL, generate
+from model.operations import OPTIONAL as OPERATOR_OPTIONAL
+from model.operations import grammar as operations
+from model.server import grammar
 from model.server.project import sources
 
 if TYPE_CHECKING:
@@ -16,6 +19,12 @@ if TYPE_CHECKING:
     from model.stage import Stage
 
 __all__ = ["OPTIONAL", "generate", "play", "prepare", "sources"]
+
+OPTIONAL = (*grammar.OPTIONAL, *OPERATOR_OPTIONAL)
+
+
+def generate(rng: random.Random) -> Plan:
+    return operations.maybe_with_operator(grammar.generate(rng), rng, is_served=True)
 
 
 def prepare() -> None:
@@ -26,6 +35,11 @@ def prepare() -> None:
 
 
 def play(plan: Plan, stage: Stage) -> None:
-    from model.server import player
+    if operations.has_operator(plan):
+        from model.operations import director, served
 
-    player.play(plan, stage)
+        director.play(plan, stage, served.Served)
+    else:
+        from model.server import player
+
+        player.play(plan, stage)

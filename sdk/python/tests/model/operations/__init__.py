@@ -1,0 +1,6 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The operator of the subjects ``graphs`` and ``server``, who restores, undeletes and erases conversations. See README.md."""
+
+OPTIONAL = ("during", "queued", "large", "race", "at_time", "crowded", "thread_tags", "outage_hours", "slot", "user")

@@ -1,0 +1,279 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Plays the turns and the commands of a plan with an operator, and compares each thread with the view that it must have."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import itertools
+import os
+import pathlib
+import random
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from hawserdb import NotFound
+from model.graphs.grammar import Part
+from model.invariants import Invariant, Violation
+from model.operations import traces
+from model.operations.grammar import MARKERS
+from model.operations.service import Service, Thread, View
+from model.plans import Plan
+from model.stage import Stage
+
+LARGE = 10_000  # bytes, so that the server stores an event outside the stream
+MAX_ERASURES = 3  # commands, because a racing run may save after the listing
+# These waits, in seconds, only make an order of events likely. Every order is correct.
+LAST_WRITES, SWEEP = 0.5, 2.5
+Views = dict[Thread, View | None]
+
+
+@dataclass
+class Backup:
+    """An archive. ``views`` omits the thread whose run was open."""
+
+    archive: pathlib.Path
+    time: str
+    views: Views
+
+
+def play(plan: Plan, stage: Stage, new_service: Callable[[Plan, Stage], Service]) -> None:
+    """Play a plan against a subject's application."""
+    os.environ["WORLD"] = str(stage.port)
+    with stage.lock:  # the handler must know a server before its first message
+        service = new_service(plan, stage)
+        director = Director(plan, stage, service)
+        stage.listen(director.handle)
+    with contextlib.closing(service):
+        service.start()
+        director.play()
+    director.check_remains()
+
+
+class Director:
+    """``_views`` has the view that each thread must show. A thread is missing while an event leaves its state open."""
+
+    def __init__(self, plan: Plan, stage: Stage, service: Service) -> None:
+        self._plan, self._stage, self._service, self._numbers = plan, stage, service, itertools.count(1)
+        self._threads: dict[tuple[str, int], Thread] = {}  # by user and slot
+        self._temporary: list[Thread] = []
+        self._views: Views = {}
+        self._backups: list[Backup] = []
+        self._erased: set[str] = set()
+        # The world's handler shares these fields under the stage's lock.
+        self._held_turn = ""  # the number of the turn whose calls wait
+        self._calls_before_hold = 0
+        self._is_holding = False
+
+    def play(self) -> None:
+        for user, slot in itertools.product(MARKERS, range(2)):
+            self._threads[user, slot] = self._service.create(user)
+        self._check()
+        for event in self._plan["events"]:
+            thread = self._threads[event.get("user", "ann"), event.get("slot", 0)]
+            if thread.user not in self._erased:
+                self._stage.note(f"{thread.name}: {event}")
+                self._play(event, thread)
+                self._check()
+        for thread in self._threads.values():
+            if thread.user not in self._erased and self._views[thread]:
+                self._stage.note(f"{thread.name}: the last message")
+                self._turn({"kind": "message"}, thread)
+        self._check()
+
+    def check_remains(self) -> None:
+        """Search the cluster, its trash and the archives for the erased users, after all writers have stopped."""
+        for marker in (MARKERS[user] for user in sorted(self._erased)):
+            traces.check_cluster(self._stage.hawser, marker)
+            for backup in self._backups:
+                traces.check_archive(backup.archive, marker)
+        for user in sorted(self._erased):
+            traces.check_trash(self._stage.node, self._stage.hawser, MARKERS[user])
+
+    def handle(self, message: Part) -> Any:
+        """Respond to a message for the world, and hold the calls of a run during a command."""
+        if message["type"] != "call":
+            return self._service.respond(message)
+        number = (message["config"]["context"] or {}).get("user", "0")
+        if number == self._held_turn:
+            self._calls_before_hold -= 1
+            if self._calls_before_hold < 0:
+                self._is_holding = True
+                self._stage.lock.notify_all()
+                self._stage.hold(lambda: number != self._held_turn)
+        return {"number": int(number), "failure": ""}
+
+    def _check(self) -> None:
+        """Compare each thread with its expected view, and remember the views of the others."""
+        for thread in self._threads.values():
+            view = self._service.view(thread)
+            if thread.user in self._erased:
+                if view and view.messages:
+                    raise Violation(Invariant.ERASURE, "shown", f"the erased thread {thread.name} shows {view}"[:1000])
+            elif view != self._views.get(thread, view):
+                raise Violation(Invariant.RESTORES, "state", f"{thread.name} shows {view}, not {self._views[thread]}"[:3000])
+            self._views[thread] = view
+
+    def _until(self, what: str, is_reached: Callable[[], object]) -> None:
+        self._stage.until(lambda: None if is_reached() else Violation(Invariant.PROGRESS, "stuck", what))
+
+    def _play(self, event: Part, thread: Thread) -> None:
+        self._stage.count(f"operator: {event['kind']}")
+        if event["kind"] == "stateless":
+            self._temporary.append(self._service.run_stateless(thread.user, self._request(event, thread)))
+        elif event["kind"] in ("message", "answer"):
+            self._turn(event, thread)
+        else:
+            getattr(self, f"_{event['kind']}")(event, thread)
+
+    # Turns
+
+    def _request(self, event: Part, thread: Thread) -> Part:
+        number = next(self._numbers)
+        padding = random.Random(number).randbytes(LARGE // 2).hex() if "large" in event else ""
+        topic = f"{MARKERS[thread.user]}-{padding}"
+        return {"kind": event["kind"], "number": number, "topic": topic, "context": {"user": str(number)}}
+
+    def _turn(self, event: Part, thread: Thread) -> None:
+        before = self._views[thread]
+        if not before:
+            return
+        del self._views[thread]
+        request = self._request(event if before.next else {**event, "kind": "message"}, thread)
+        command = event.get("during")
+        with self._stage.lock:
+            self._held_turn, self._is_holding = str(request["number"]) if command else "", False
+            self._calls_before_hold = command["at"] if command else 0
+        outcomes = [self._service.begin(thread, request)]
+        if command:
+            self._until("the run neither calls nor ends", lambda: self._is_holding or outcomes[0]())
+            if "queued" in event:
+                outcomes.append(self._service.begin(thread, self._request({"kind": "message"}, thread)))
+            self._stage.count(f"operator: {command['kind']} during a run", self._is_holding)
+            if "race" in command:
+                threading.Timer(0.02, self._release).start()
+            self._play(command, thread)
+            self._views.pop(thread, None)
+            self._release()
+        for outcome in outcomes:
+            self._until(f"{thread.name} does not answer", outcome)
+            if (not command or command["kind"] in ("backup", "retention")) and outcome() != "success":
+                raise Violation(Invariant.PROGRESS, "answer", f"a run of {thread.name} ends with {outcome()}")
+        if thread.user in self._erased:
+            time.sleep(LAST_WRITES)
+        elif not command and request["kind"] == "message" and self._service.view(thread) == before:
+            raise Violation(Invariant.PROGRESS, "answer", f"a message has not changed {thread.name}")
+
+    def _release(self) -> None:
+        with self._stage.lock:
+            self._held_turn = ""
+            self._stage.lock.notify_all()
+
+    # Commands
+
+    def _backup(self, _: Part, __: Thread) -> None:
+        moment = datetime.datetime.fromtimestamp(self._stage.node.now() + 0.001, datetime.UTC)
+        self._backups.append(Backup(self._stage.node.backup(), moment.isoformat(), dict(self._views)))
+
+    def _restore(self, event: Part, thread: Thread) -> None:
+        """Lose the cluster. After an outage that is longer than its time to live, a thread must last until retention resumes."""
+        node = self._stage.node
+        if "outage_hours" not in event:
+            if self._backups:
+                node.restore(self._backups[-1].archive)
+                self._views = dict(self._backups[-1].views)
+            return
+        self._temporary.append(expiring := self._service.create(thread.user, ttl_minutes=30))
+        self._backup(event, thread)
+        node.restore(self._backups[-1].archive)
+        node.advance(3600 * event["outage_hours"])
+        time.sleep(SWEEP)
+        if not self._service.view(expiring):
+            raise Violation(Invariant.RESTORES, "pause", "a thread has expired while retention is paused")
+        node.cli("retention", "resume")
+        self._until("a thread outlasts its time to live", lambda: not self._exists(expiring.name))
+
+    def _partial(self, event: Part, _: Thread) -> None:
+        """Restore a part of the namespace from the last archive, or from a new archive as of that time."""
+        if not self._backups:
+            return
+        node, backup, part = self._stage.node, self._backups[-1], event["part"]
+        source: list[Any] = [backup.archive]
+        if "at_time" in event:
+            source = [node.backup(), "--at", backup.time]
+        prefixes = {"checkpoints": ["langgraph"], "record": ["server/threads"], "all": ["langgraph", "server"]}[part]
+        is_served = any(thread.record for thread in self._threads.values())
+        is_complete = all(
+            self._try("snapshot", "restore", *source, "--prefix", prefix, "--force")
+            for prefix in (prefixes if is_served else ["langgraph"])
+        )
+        for thread, now in list(self._views.items()):
+            then = backup.views.get(thread)
+            if not (is_complete and now and then):
+                del self._views[thread]
+            elif part != "record" and then.messages and now.messages:
+                self._views[thread] = then
+            elif part != "record" and now != then:
+                del self._views[thread]
+
+    def _rollback(self, event: Part, thread: Thread) -> None:
+        name = thread.record if event["part"] == "record" else thread.checkpoints
+        if not self._exists(name):
+            return
+        numbers = [version.number for version in self._stage.hawser.agent(name).versions(limit=event["back"] + 1)]
+        self._try("state", "rollback", name, str(numbers[-1]), "--force")
+        if event["part"] != "record":
+            self._views.pop(thread, None)
+
+    def _delete(self, _: Part, thread: Thread) -> None:
+        if self._exists(thread.name):
+            self._service.delete(thread)
+            self._views.pop(thread, None)
+
+    def _undelete(self, event: Part, thread: Thread) -> None:
+        """Let a user delete a thread by mistake, and undelete it."""
+        if not self._exists(thread.name):
+            return
+        self._service.delete(thread)
+        self._stage.node.cli("agent", "undelete", thread.name)
+        if not self._exists(thread.name) or (thread in self._views and not self._service.view(thread)):
+            raise Violation(Invariant.RESTORES, "undelete", f"{thread.name} stays deleted")
+
+    def _retention(self, _: Part, __: Thread) -> None:
+        """Keep only the newest versions of the server's records. Each change of a policy applies it at once."""
+        for prefix, last in (("server/runs", 2), ("server/runs", 1), ("server/threads", 4), ("server/large", 1)):
+            self._stage.node.cli("retention", "set", prefix, "--keep-last", str(last))
+        self._stage.node.cli("retention", "set", "langgraph", "--keep-within", "24h")
+
+    def _erase(self, _: Part, thread: Thread) -> None:
+        """Erase a user from the cluster and from the operator's own archives."""
+        user, node = thread.user, self._stage.node
+        command = ("agent", "delete", "--tag", self._service.tag(user), "--purge", "--yes", "--force")
+        if not any(self._try(*command) for _ in range(MAX_ERASURES)):
+            raise Violation(Invariant.ERASURE, "refused", f"{MAX_ERASURES} erasures have failed")
+        self._erased.add(user)
+        traces.check_cluster(self._stage.hawser, MARKERS[user])
+        names = [each.name for each in (*self._threads.values(), *self._temporary) if each.user == user]
+        for backup, name in itertools.product(self._backups, names):
+            traces.if_found(node, "snapshot", "purge", backup.archive, name)
+
+    def _exists(self, name: str) -> bool:
+        try:
+            return bool(self._stage.hawser.agent(name).show().version)
+        except NotFound:
+            return False
+
+    def _try(self, *arguments: Any) -> bool:
+        """Run a command that may refuse, and report whether it has succeeded. The threads must work in both cases."""
+        try:
+            self._stage.node.cli(*arguments)
+        except RuntimeError as error:
+            self._stage.note(f"  {error}")
+            self._stage.count(f"operator: refused {arguments[0]} {arguments[1]}")
+            return False
+        return True

@@ -1,0 +1,77 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Replaces the events of a plan by the turns of two users and the commands of an operator. README.md describes them."""
+
+from __future__ import annotations
+
+import random
+
+from model.graphs.grammar import UNUSUAL_IDS, Part, walk
+from model.plans import Plan
+
+SHARE = 0.3  # of the plans that can have an operator
+MARKERS = {"ann": "walrus7391", "bob": "heron2846"}
+OUTSIDE_THREADS = ("remember", "recall", "browse", "client")  # these parts use data that an erasure only names
+PROGRAM = ("graph", "async", "stream", "state", "schemas", "context_schema", "factory", "before", "after")
+
+
+def has_operator(plan: Plan) -> bool:
+    return "operator" in plan
+
+
+def maybe_with_operator(plan: Plan, rng: random.Random, *, is_served: bool) -> Plan:
+    """Return a plan, or sometimes its program with an operator."""
+    if rng.random() >= SHARE or any(part["kind"] in OUTSIDE_THREADS for part in walk(plan["graph"])):
+        return plan
+    return {key: plan[key] for key in PROGRAM if key in plan} | _Generator(rng, is_served).fields()
+
+
+class _Generator:
+    def __init__(self, rng: random.Random, is_served: bool) -> None:
+        self._rng, self._is_served = rng, is_served
+
+    def _maybe(self, chance: float, **options: object) -> Part:
+        return options if self._rng.random() < chance else {}
+
+    def fields(self) -> Part:
+        rng = self._rng
+        events = [self._turn() | {"user": user} for user in MARKERS]
+        events.append(self._with_turn({"kind": "backup"}, 0.5))
+        for _ in range(rng.randint(2, 4)):
+            events += [self._turn(), self._command()]
+        if rng.random() < 0.8:
+            erase = self._with_turn({"kind": "erase", **self._maybe(0.4, race=True)}, 0.6)
+            events.insert(rng.randint(1, len(events)), erase | self._maybe(0.8, user="ann"))
+        if not self._is_served:
+            return {"operator": {"ids": ["chat-1", rng.choice(UNUSUAL_IDS), "chat-10", "chat-2"]}, "events": events}
+        options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
+        auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(0.5, identity="dict")
+        return {"operator": options, **auth, "events": events}
+
+    def _thread(self) -> Part:
+        return self._maybe(0.35, user="bob") | self._maybe(0.25, slot=1)
+
+    def _turn(self) -> Part:
+        kind = self._rng.choice(["message", "message", "answer", "answer", "stateless" if self._is_served else "message"])
+        return {"kind": kind, **self._thread(), **self._maybe(0.2, large=True)}
+
+    def _with_turn(self, command: Part, chance: float) -> Part:
+        """Return a command, or a message during whose run the operator gives that command."""
+        if self._rng.random() >= chance:
+            return command | self._thread()
+        options = self._maybe(0.3, large=True) | (self._maybe(0.3, queued=True) if self._is_served else {})
+        return {"kind": "message", **self._thread(), **options, "during": {**command, "at": self._rng.randrange(4)}}
+
+    def _command(self) -> Part:
+        rng = self._rng
+        parts = ["checkpoints", "record", "all"] if self._is_served else ["checkpoints"]
+        kind = rng.choice(["restore", "partial", "partial", "rollback", "rollback", "delete", "undelete", "retention", "backup"])
+        if kind == "restore":
+            return {"kind": kind, **(self._maybe(0.5, outage_hours=2) if self._is_served else {})}
+        command: Part = {"kind": kind}
+        if kind == "partial":
+            command |= {"part": rng.choice([*parts, "all"]), **self._maybe(0.5, at_time=True)}
+        elif kind == "rollback":
+            command |= {"part": rng.choice(parts[:2]), "back": rng.randint(1, 8)}
+        return self._with_turn(command, 0.25 if self._is_served or kind in ("backup", "retention") else 0)

@@ -1,0 +1,62 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Searches everything that a cluster or an archive returns for the marker of an erased user."""
+
+from __future__ import annotations
+
+import contextlib
+import pathlib
+from collections.abc import Iterator
+
+from hawserdb import Hawser, Invalid, NotFound, VersionGone
+from model.invariants import Invariant, Violation
+from model.node import TIMEOUT, Node
+
+NOTHING_FOUND = 3  # an exit code
+
+
+def if_found(node: Node, *arguments: str | pathlib.Path) -> None:
+    """Run a command that may find no agent."""
+    try:
+        node.cli(*arguments)
+    except RuntimeError as error:
+        if f"exited with {NOTHING_FOUND}" not in str(error):
+            raise
+
+
+def check_cluster(hawser: Hawser, marker: str, place: str = "the cluster") -> None:
+    """Raise a violation if a version, a label, a tag, a message or a stream contains a marker."""
+    holders = [info.name for info in hawser.agents() if any(marker.encode() in data for data in _contents(hawser, info.name))]
+    if holders:
+        raise Violation(Invariant.ERASURE, "left", f"after the erasure, {place} has the user's data in {holders}")
+
+
+def check_trash(node: Node, hawser: Hawser, marker: str) -> None:
+    """Undelete all agents, and check the cluster. Nothing else may use the cluster afterwards."""
+    for prefix in ("langgraph", "server"):
+        if_found(node, "agent", "undelete", "--prefix", prefix, "--yes", "--force")
+    check_cluster(hawser, marker, "the trash")
+
+
+def check_archive(archive: pathlib.Path, marker: str) -> None:
+    """Restore an archive into another node, and check that node."""
+    with contextlib.closing(Node(archive.with_suffix(".restored"))) as node:
+        node.restore(archive)
+        with Hawser(node.url, timeout=TIMEOUT) as hawser:
+            check_cluster(hawser, marker, archive.name)
+
+
+def _contents(hawser: Hawser, name: str) -> Iterator[bytes]:
+    agent = hawser.agent(name)
+    with contextlib.suppress(NotFound):  # the server may delete an agent meanwhile
+        for version in agent.versions():
+            yield repr((version.labels, version.tags)).encode()
+            with contextlib.suppress(VersionGone):
+                yield agent.load(version=version.number, as_=bytes)
+        yield hawser.call("GET", f"messages/{name}").body
+    offset = "-1"
+    with contextlib.suppress(Invalid, NotFound):  # the agent has no stream
+        while (page := hawser.call("GET", f"streams/{name}", query={"offset": offset})).json():
+            yield page.body
+            offset = page.headers["Stream-Next-Offset"]
