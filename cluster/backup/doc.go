@@ -15,7 +15,7 @@
 // Archives are dated by the cluster's clock. A node removes an archive as too old only if its own
 // clock agrees. It removes only a few archives at a time, and always keeps the newest valid
 // archives. The last archive before an idle period is kept as long as the first archive after that
-// period.
+// period. A node also removes expired backups after a failed write, so that a full location recovers.
 //
 // After each new archive, a node rewrites the older archives without the agents that were purged.
 // If the node stops, other nodes continue the work.

@@ -51,6 +51,10 @@ func (s *Schedule) runIncrements(ctx context.Context) {
 		}
 		pause := s.cfg.Incremental / pollsPerIncrement
 		s.mu.Lock()
+		if err != nil && s.incrementErr == nil { // the location may be full, and the next poll frees space
+			s.isSettled = false
+			signal(s.wake)
+		}
 		if s.incrementErr = err; err != nil {
 			s.status.Failed++
 			s.cfg.Logger.Warn("incremental backup failed", "to", s.cfg.To.String(), "error", err)
@@ -59,6 +63,22 @@ func (s *Schedule) runIncrements(ctx context.Context) {
 		s.mu.Unlock()
 		sleep(ctx, min(pause, maxPollInterval), s.increments.wake)
 	}
+}
+
+// hasIncrementFailed reports whether the last attempt to write an increment has failed.
+func (s *Schedule) hasIncrementFailed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.incrementErr != nil
+}
+
+// retryIncrement repeats a failed increment immediately. It clears the failure, so that Flush waits for
+// the retry.
+func (s *Schedule) retryIncrement() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.incrementErr = nil
+	signal(s.increments.wake)
 }
 
 // pollIncrements writes an increment if one is due and it is this node's turn. It lists the backup

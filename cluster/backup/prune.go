@@ -18,6 +18,9 @@ const (
 	// most this many backup intervals. This protects the archives if all clocks jump forward,
 	// because removing most of them then takes days.
 	maxPruneIntervals = 4
+	// freedArchives is the min space that a node frees after a failed write, if enough archives have
+	// expired. The unit is the size of the newest archive, because older archives may be much smaller.
+	freedArchives = 2
 	// maxGapIntervals is the max time between two archives, counted in backup intervals, unless the
 	// cluster was idle or down.
 	maxGapIntervals = 2
@@ -70,7 +73,27 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 	if s.cfg.Keep == 0 {
 		return nil
 	}
-	return errors.Join(s.pruneArchives(ctx, l, before), s.pruneIncrements(ctx, l, before))
+	_, err := s.pruneArchives(ctx, l, before, 0)
+	return errors.Join(err, s.pruneIncrements(ctx, l, before))
+}
+
+// freeSpace removes expired backups after a failed write, and reports whether it has removed an archive.
+// It ignores the cause of the failure, because each storage service reports a full bucket differently.
+// It removes archives at most once per interval, so that retries do not defeat maxPruneIntervals.
+func (s *Schedule) freeSpace(ctx context.Context, l listing) (isFreed bool, err error) {
+	if s.cfg.Keep == 0 || ctx.Err() != nil {
+		return false, nil
+	}
+	before := earlier(l.now).Add(-s.cfg.Keep)
+	removed := 0
+	if s.removed.IsZero() || time.Since(s.removed) >= s.cfg.Every {
+		removed, err = s.pruneArchives(ctx, l, before, freedArchives*l.newest().Size)
+	}
+	err = errors.Join(err, s.pruneIncrements(ctx, l, before))
+	if removed > 0 {
+		s.retryIncrement()
+	}
+	return removed > 0, err
 }
 
 // pruneIncrements removes the increments whose full archive has expired. They may be somewhat younger
@@ -100,26 +123,28 @@ func (s *Schedule) pruneIncrements(ctx context.Context, l listing, before time.T
 	return err
 }
 
-// pruneArchives removes the archives that are dated before the cutoff.
-func (s *Schedule) pruneArchives(ctx context.Context, l listing, before time.Time) error {
+// pruneArchives removes archives that are dated before the cutoff, and returns their number. The field
+// MinBytes of [backupstore.Prune] describes minBytes.
+func (s *Schedule) pruneArchives(ctx context.Context, l listing, before time.Time, minBytes int64) (int, error) {
 	if len(l.past) == 0 || !l.past[len(l.past)-1].At.Before(before) {
-		return nil
+		return 0, nil
 	}
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	removed, left, err := backupstore.Prune{
-		Before: before, Span: maxPruneIntervals * s.cfg.Every, Gap: maxGapIntervals * s.cfg.Every,
+		Before: before, Span: maxPruneIntervals * s.cfg.Every, MinBytes: minBytes, Gap: maxGapIntervals * s.cfg.Every,
 		Check: func(f backupstore.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
 	}.In(ctx, s.cfg.To, l.past)
 	if removed > 0 {
+		s.removed = time.Now()
 		s.cfg.Logger.Info("old archives removed", "to", s.cfg.To.String(), "archives", removed)
 	}
 	if left > 0 {
 		s.cfg.Logger.Warn("many archives expired at once, so only a few are removed at a time; check the clocks", "to", s.cfg.To.String(), "left", left, "cluster_clock", l.now.UTC())
 	}
-	return err
+	return removed, err
 }
 
 // upload is the observed progress of an unfinished archive.

@@ -107,8 +107,9 @@ type Schedule struct {
 	changed time.Time
 	// due is when the node noticed that an archive is due, or zero if none is due.
 	due time.Time
-	// pruned is when the node last checked for archives that are too old.
-	pruned time.Time
+	// pruned is when the node last checked for archives that are too old. removed is when it last
+	// removed such an archive, or zero.
+	pruned, removed time.Time
 	// verified maps an archive's name to the time when this node last verified it.
 	verified map[string]time.Time
 	// positions caches, by name, the position in the change log at which each archive was taken.
@@ -317,8 +318,12 @@ func (s *Schedule) poll(ctx context.Context) (more bool, err error) {
 			sleep(ctx, time.Second, nil)
 			return true, nil
 		}
-		err := s.write(ctx)
-		return err == nil, err
+		return s.writeAndPrune(ctx, l)
+	}
+	if s.hasIncrementFailed() {
+		if _, err := s.freeSpace(ctx, l); err != nil { // continue, because this failure must not delay a purge
+			s.cfg.Logger.Warn("failed to remove expired backups", "to", s.cfg.To.String(), "error", err)
+		}
 	}
 	if time.Since(s.pruned) >= s.cfg.Every { // archives expire even while no node writes new ones
 		err = s.prune(ctx, l, time.Duration(min(before, 1))*s.cfg.Every)
@@ -406,45 +411,65 @@ func (s *Schedule) checkDue(ctx context.Context, l listing) (isCurrent bool, err
 	return isCurrent, err
 }
 
-// write writes an archive, checks that it can be opened, and removes archives that are too old.
-func (s *Schedule) write(ctx context.Context) error {
+// writeAndPrune writes an archive and removes expired backups. It removes them also if the write fails,
+// because the location may be full. It reports whether the next poll should follow immediately.
+func (s *Schedule) writeAndPrune(ctx context.Context, l listing) (more bool, _ error) {
+	after, writeErr := s.write(ctx)
+	if writeErr == nil {
+		err := s.prune(ctx, after, 0)
+		return err == nil, err
+	}
+	isFreed, err := s.freeSpace(ctx, l)
+	if err = errors.Join(writeErr, err); !isFreed {
+		return false, err
+	}
+	// Return no error, so that Flush waits for the retry.
+	s.cfg.Logger.Warn("backup failed; retrying after the removal of expired archives", "to", s.cfg.To.String(), "error", err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Failed++
+	return true, nil
+}
+
+// write writes an archive, and checks that it can be opened. It returns a listing that contains the
+// archive.
+func (s *Schedule) write(ctx context.Context) (l listing, _ error) {
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
-		return err
+		return l, err
 	}
 	if s.key.Match == backupstore.KeyMissing {
-		return s.key.Err()
+		return l, s.key.Err()
 	}
 	at, err := s.cfg.Now(ctx) // read the time again, because verifying an archive during the poll may have taken long
 	if err != nil {
-		return err
+		return l, err
 	}
 	s.setSettled(false)
 	defer s.openBridge()()
 	begun, name := time.Now(), backupstore.Name(s.cfg.Cluster(), at)
 	if err := backupstore.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f, at) }); err != nil {
-		return err
+		return l, err
 	}
 	took := time.Since(begun)
-	l, _, err := s.list(ctx)
-	if err != nil {
-		return err
+	if l, _, err = s.list(ctx); err != nil {
+		return l, err
 	}
 	i := slices.IndexFunc(l.complete, func(f backupstore.File) bool { return f.Name == name })
 	if i < 0 {
-		return fmt.Errorf("%s: the new archive %s was not found", s.cfg.To, name)
+		return l, fmt.Errorf("%s: the new archive %s was not found", s.cfg.To, name)
 	}
 	made := l.complete[i]
 	if err := s.check(ctx, made, secrets, false); errors.Is(err, hawser.ErrCorrupt) {
 		// Remove the file. Otherwise it would count as a recent archive and delay the next one.
-		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
+		return l, errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
 	} else if err != nil {
-		return fmt.Errorf("check the new archive: %w", err) // keep the archive, because a failed read does not show damage
+		return l, fmt.Errorf("check the new archive: %w", err) // keep the archive, because a failed read does not show damage
 	}
 	s.recordNewest(made, l.now, false)
 	s.recordWrite(took)
 	s.cfg.Logger.Info("archive written", "to", s.cfg.To.String(), "name", name, "bytes", made.Size, "duration", took.Round(time.Millisecond))
-	return s.prune(ctx, l, 0)
+	return l, nil
 }
 
 func (s *Schedule) recordWrite(took time.Duration) {

@@ -69,6 +69,8 @@ type memLocation struct {
 	// the files in phantoms, which do not exist.
 	unreadable string
 	phantoms   []backupstore.File
+	// quota is the max total size of the files, or 0 for no limit.
+	quota int
 }
 
 func (s *memLocation) set(change func()) {
@@ -164,6 +166,9 @@ type upload struct {
 func (u upload) Write(p []byte) (int, error) {
 	u.shelf.mu.Lock()
 	defer u.shelf.mu.Unlock()
+	if u.shelf.quota > 0 && u.shelf.usedLocked()+len(p) > u.shelf.quota {
+		return 0, errFull
+	}
 	u.changed = time.Now()
 	u.writes++
 	return u.Buffer.Write(p)
@@ -200,9 +205,9 @@ type node struct {
 	rested int
 }
 
-func start(s *memLocation, before int, takes time.Duration) *node {
+func start(s *memLocation, before int, takes time.Duration, options ...func(*backup.Config)) *node {
 	n := &node{before: before, takes: takes}
-	n.Schedule = backup.Start(backup.Config{
+	cfg := backup.Config{
 		To: s, Every: cmp.Or(s.every, 6*time.Hour), Keep: 2 * 24 * time.Hour, Logger: slog.New(slog.DiscardHandler),
 		Cluster: func() string { return cluster },
 		Turn: func() (int, bool) {
@@ -242,7 +247,11 @@ func start(s *memLocation, before int, takes time.Duration) *node {
 			_, err := f.Write(archive)
 			return errors.Join(n.fault, err)
 		},
-	})
+	}
+	for _, option := range options {
+		option(&cfg)
+	}
+	n.Schedule = backup.Start(cfg)
 	return n
 }
 
@@ -340,7 +349,7 @@ func TestSchedule_PrunesAndReportsOverdue(t *testing.T) {
 		if text := n.Overdue(); !strings.Contains(text, "the shelf was begun") || !strings.Contains(text, "the disk is full") {
 			t.Errorf("%q", text)
 		}
-		if count := s.count(t); count < 8 {
+		if count := s.count(t); count != backupstore.MinKept {
 			t.Errorf("%d archives are left", count)
 		}
 		n.set(func() { n.fault = nil })

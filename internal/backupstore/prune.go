@@ -33,6 +33,9 @@ type Prune struct {
 	// Span limits how much one call of [Prune.In] removes. The call removes only archives that
 	// started at most Span after the oldest archive that it removes.
 	Span time.Duration
+	// MinBytes overrides Span. The call continues to remove expired archives until their sizes add up
+	// to MinBytes.
+	MinBytes int64
 	// Gap is the longest normal interval between archives. An archive followed by a longer gap is
 	// the only backup for that period, so it is kept until its successor expires.
 	Gap time.Duration
@@ -59,8 +62,9 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	}
 	old := files[max(young, stay):]
 	var oldest time.Time // start time of the first archive that was removed; a failed removal does not set it, so it cannot prevent later removals
+	var freed int64
 	for i, f := range slices.Backward(old) {
-		if removed > 0 && f.At.Sub(oldest) >= p.Span {
+		if removed > 0 && f.At.Sub(oldest) >= p.Span && freed >= p.MinBytes {
 			return removed, i + 1, err
 		}
 		if failed := place.Remove(ctx, f); failed != nil {
@@ -69,6 +73,7 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 			}
 			continue
 		}
+		freed += f.Size
 		if removed++; removed == 1 {
 			oldest = f.At
 		}
