@@ -79,14 +79,18 @@ func (a address) open(by http.RoundTripper) *Bucket {
 	return &Bucket{address: a, client: s3.New(options)}
 }
 
-// signer leaves Accept-Encoding out of the signature. Google Cloud Storage and some proxies change
-// that header before they check the signature.
+// signer adapts requests to services other than Amazon S3. It leaves Accept-Encoding out of the
+// signature, because Google Cloud Storage and some proxies change that header. It removes the SDK's
+// parameter x-id, which only repeats the operation's name, and which some services reject.
 type signer struct{ *v4.Signer }
 
 // SignHTTP implements s3.HTTPSignerV4.
 func (s signer) SignHTTP(
 	ctx context.Context, keys aws.Credentials, r *http.Request, payload, service, region string, at time.Time, options ...func(*v4.SignerOptions),
 ) error {
+	query := r.URL.Query()
+	query.Del("x-id")
+	r.URL.RawQuery = query.Encode()
 	const name = "Accept-Encoding"
 	if values, ok := r.Header[name]; ok {
 		delete(r.Header, name)
@@ -165,12 +169,15 @@ func (b *Bucket) Remove(ctx context.Context, f backupstore.File) error {
 		return b.abort(ctx, f.Name, f.Unfinished)
 	}
 	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.bucket, Key: b.key(f.Name)})
+	if isMissing(err) { // Amazon S3 reports success, but Google Cloud Storage does not
+		return nil
+	}
 	return b.wrapError("remove "+f.Name, err)
 }
 
 func (b *Bucket) abort(ctx context.Context, name, upload string) error {
 	_, err := b.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &b.bucket, Key: b.key(name), UploadId: &upload})
-	if isGone(err) {
+	if isGone(err) || isMissing(err) {
 		return nil
 	}
 	return b.wrapError("remove the incomplete upload "+name, err)
@@ -183,6 +190,10 @@ func codeOf(err error) string {
 	}
 	return ""
 }
+
+// isMissing reports whether the service has stated that the file does not exist. Status 404 alone does
+// not prove that, because it may come from a proxy.
+func isMissing(err error) bool { return codeOf(err) == "NoSuchKey" }
 
 // isGone reports whether err means that the upload does not exist.
 func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }

@@ -54,7 +54,7 @@ func (c *content) download(data []byte, off int64) error {
 // returns an error unless it fills data.
 func (c *content) request(ctx context.Context, data []byte, off int64, state *call) (n int, err error) {
 	got, err := c.bucket.client.GetObject(ctx, &s3.GetObjectInput{
-		Bucket: &c.bucket.bucket, Key: c.bucket.key(c.name), IfMatch: c.etag, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+int64(len(data))-1)),
+		Bucket: &c.bucket.bucket, Key: c.bucket.key(c.name), IfMatch: c.ifMatch(), Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+int64(len(data))-1)),
 	}, func(o *s3.Options) { o.Retryer = aws.NopRetryer{} }) // download retries
 	if codeOf(err) == "PreconditionFailed" {
 		return 0, errReplaced
@@ -78,6 +78,19 @@ func (c *content) request(ctx context.Context, data []byte, off int64, state *ca
 	}
 	return n, err
 }
+
+// ifMatch returns the value of the header If-Match, or nil if a proxy has marked the file's entity tag
+// as weak. A weak tag never satisfies that header (RFC 9110, section 13.1.1), so only
+// [content.checkResponse] then detects a replaced file.
+func (c *content) ifMatch() *string {
+	if strings.HasPrefix(aws.ToString(c.etag), weakPrefix) {
+		return nil
+	}
+	return c.etag
+}
+
+// weakPrefix marks a weak entity tag.
+const weakPrefix = "W/"
 
 var errReplaced = errors.New("the file was replaced during the download; try again")
 
@@ -103,5 +116,5 @@ func (c *content) checkResponse(got *s3.GetObjectOutput, off int64) error {
 
 // plainETag returns an entity tag without the parts that proxies change.
 func plainETag(etag *string) string {
-	return strings.ToLower(strings.Trim(strings.TrimPrefix(aws.ToString(etag), "W/"), `"`))
+	return strings.ToLower(strings.Trim(strings.TrimPrefix(aws.ToString(etag), weakPrefix), `"`))
 }

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/hawserdb/hawser/internal/backupstore"
 )
@@ -53,7 +55,7 @@ type upload struct {
 func (b *Bucket) Create(ctx context.Context, name string) (backupstore.Upload, error) {
 	if _, err := b.stat(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil {
-			err = fmt.Errorf("%s: write %s: %w", b, name, fs.ErrExist)
+			err = b.exists(name)
 		}
 		return nil, err
 	}
@@ -111,31 +113,70 @@ func (u *upload) send() error {
 	return nil
 }
 
-// Commit implements backupstore.Upload.
+// Commit implements backupstore.Upload. It fails with fs.ErrExist if another writer has created the file
+// since Create, provided that the service supports conditional writes.
 func (u *upload) Commit() error {
 	if len(u.data) > 0 || len(u.parts) == 0 {
 		if err := u.send(); err != nil {
 			return errors.Join(err, u.Discard())
 		}
 	}
-	ctx, cancel := beginCall(u.ctx, &call{processing: time.Duration(u.size/commitBytesPerSecond) * time.Second}, transferTimeout)
-	defer cancel()
-	_, err := u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
-		Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
-	})
-	if err != nil && !u.isCommitted() {
-		return errors.Join(u.bucket.wrapError("write "+u.name, err), u.Discard())
+	mayRetry, err := u.complete(aws.String("*"))
+	if mayRetry { // services without conditional writes reject the header with various codes
+		_, err = u.complete(nil)
+	}
+	if err != nil {
+		return errors.Join(err, u.Discard())
 	}
 	return nil
 }
 
-// isCommitted reports whether the bucket contains the file of this upload. That is the case after a
-// failed commit if only the response was lost.
-func (u *upload) isCommitted() bool {
-	ctx, cancel := context.WithTimeout(u.ctx, stallTimeout)
+// complete joins the parts, with the given value of the header If-None-Match. mayRetry is true if the
+// service has rejected the request although the file does not exist.
+func (u *upload) complete(ifNoneMatch *string) (mayRetry bool, _ error) {
+	ctx, cancel := beginCall(u.ctx, &call{processing: time.Duration(u.size/commitBytesPerSecond) * time.Second}, transferTimeout)
 	defer cancel()
-	head, err := u.bucket.stat(ctx, u.name)
-	return err == nil && head.Metadata[tokenKey] == u.token && aws.ToInt64(head.ContentLength) == u.size
+	_, err := u.bucket.client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
+		Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.parts},
+		IfNoneMatch: ifNoneMatch,
+	})
+	if err == nil {
+		return false, nil
+	}
+	statCtx, cancelStat := context.WithTimeout(u.ctx, stallTimeout)
+	defer cancelStat()
+	head, statErr := u.bucket.stat(statCtx, u.name)
+	switch {
+	case statErr == nil && u.isOwn(head): // only the response was lost
+		return false, nil
+	case statErr == nil && isRejection(err):
+		return false, u.bucket.exists(u.name)
+	}
+	return isRejection(err) && errors.Is(statErr, fs.ErrNotExist), u.bucket.wrapError("write "+u.name, err)
+}
+
+// isOwn reports whether head describes the file of this upload.
+func (u *upload) isOwn(head *s3.HeadObjectOutput) bool {
+	return head.Metadata[tokenKey] == u.token && aws.ToInt64(head.ContentLength) == u.size
+}
+
+// isRejection reports whether err is a response of the service that repeating the same request would
+// not change. It excludes a conflict with a concurrent write.
+func isRejection(err error) bool {
+	response, ok := errors.AsType[*smithyhttp.ResponseError](err)
+	if !ok || response.Response == nil || response.Response.Response == nil {
+		return false
+	}
+	switch response.HTTPStatusCode() {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusPreconditionFailed, http.StatusNotImplemented:
+		return true
+	}
+	return false
+}
+
+// exists returns the error for a write to a name that is taken.
+func (b *Bucket) exists(name string) error {
+	return fmt.Errorf("%s: write %s: %w", b, name, fs.ErrExist)
 }
 
 // Discard implements backupstore.Upload.
