@@ -57,6 +57,18 @@ func ofBackups() []Mutant {
 			Workloads: light, Faults: []string{"bucket-drop", "bucket-cut", "rotate-key"},
 		},
 		{
+			Name: "full-bucket-stays-full", Defect: "a node removes expired backups only after it has written an archive",
+			By:   []string{"a full bucket recovers"},
+			File: "cluster/backup/prune.go", Change: []string{"if s.cfg.Keep == 0 || ctx.Err() != nil {", "if true {"},
+			Workloads: light, Faults: []string{"bucket-full"},
+		},
+		{
+			Name: "full-bucket-emptied", Defect: "a node frees a full bucket by removing all expired archives, even the last one",
+			By:   []string{intact},
+			File: "internal/backupstore/prune.go", Change: []string{"files[max(young, stay):]", "files[max(young, min(stay, 0)):]", ">= p.Span &&", ">= 100*p.Span &&"},
+			Workloads: light, Faults: []string{"bucket-full"},
+		},
+		{
 			Name: "stall-awaited", Defect: "a request waits for a silent connection until its timeout of minutes",
 			By:   []string{"stalled requests end"},
 			File: "internal/backupstore/s3/watchdog.go", Change: []string{"a.isStalled.Store(true)\n\t\tcancel()", "a.isStalled.Store(true)"},

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package bucket is an in-memory S3 server behind an http.RoundTripper. It implements the requests of
-// Hawser's S3 client, and can drop, cut, stall or throttle any of them.
+// Hawser's S3 client, and can drop, cut, stall or throttle any of them. It can also fill up.
 //
 // All random choices come from one seed. The package starts no goroutines.
 package bucket
@@ -153,7 +153,7 @@ func (b *Bucket) serveLocked(key string, r *http.Request, body []byte) reply {
 		return xmlReply("<InitiateMultipartUploadResult><UploadId>%s</UploadId></InitiateMultipartUploadResult>", id)
 	case query.Has("uploadId"):
 		part, _ := strconv.Atoi(query.Get("partNumber")) // only the upload of a part has a number
-		return b.serveUploadLocked(r.Method, query.Get("uploadId"), part, body)
+		return b.serveUploadLocked(r, query.Get("uploadId"), part, body)
 	case r.Method == http.MethodDelete:
 		delete(b.objects, key)
 		return reply{status: http.StatusNoContent}
@@ -188,12 +188,18 @@ func (b *Bucket) listUploadsLocked() reply {
 }
 
 // serveUploadLocked stores a part of an upload, lists its parts, completes it, or aborts it.
-func (b *Bucket) serveUploadLocked(method, id string, part int, body []byte) reply {
+func (b *Bucket) serveUploadLocked(r *http.Request, id string, part int, body []byte) reply {
 	u := b.uploads[id]
 	if u == nil {
 		return errorReply(http.StatusNotFound, "NoSuchUpload")
 	}
-	if method == http.MethodPut {
+	if (r.Method == http.MethodPut || r.Method == http.MethodPost) && b.isFullLocked() {
+		return errorReply(http.StatusForbidden, "QuotaExceeded")
+	}
+	if _, exists := b.objects[u.name]; exists && r.Header.Get("If-None-Match") == "*" {
+		return errorReply(http.StatusPreconditionFailed, "PreconditionFailed")
+	}
+	if r.Method == http.MethodPut {
 		u.parts[part], u.changed = body, b.cfg.Now()
 		return reply{status: http.StatusOK, header: http.Header{"Etag": {`"part"`}}}
 	}
@@ -203,11 +209,11 @@ func (b *Bucket) serveUploadLocked(method, id string, part int, body []byte) rep
 		parts = append(parts, u.parts[number])
 		fmt.Fprintf(&list, "<Part><PartNumber>%d</PartNumber><Size>%d</Size></Part>", number, len(u.parts[number]))
 	}
-	if method == http.MethodGet {
+	if r.Method == http.MethodGet {
 		return xmlReply("<ListPartsResult>%s</ListPartsResult>", &list)
 	}
 	delete(b.uploads, id)
-	if method == http.MethodDelete {
+	if r.Method == http.MethodDelete {
 		return reply{status: http.StatusNoContent}
 	}
 	b.objects[u.name] = object{data: bytes.Join(parts, nil), etag: strconv.Quote(id), metadata: u.metadata}

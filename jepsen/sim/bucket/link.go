@@ -34,6 +34,8 @@ const (
 	Throttle
 	// Stale makes listings show the objects that existed when the fault began.
 	Stale
+	// Full rejects uploads while the bucket has as many objects as it had when the fault began.
+	Full
 )
 
 // Fault describes a fault of the bucket.
@@ -75,11 +77,16 @@ func (b *Bucket) Inject(f Fault) (heal func()) {
 	}
 }
 
-// IsHealthy reports whether no fault is active and no request is stalled.
+// IsHealthy reports whether no request is stalled, and no fault is active that affects reads.
 func (b *Bucket) IsHealthy() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.faults) == 0 && b.stalls == 0
+	return b.stalls == 0 && !slices.ContainsFunc(b.faults, func(f *injected) bool { return f.Kind != Full })
+}
+
+// isFullLocked reports whether the bucket rejects uploads.
+func (b *Bucket) isFullLocked() bool {
+	return slices.ContainsFunc(b.faults, func(f *injected) bool { return f.Kind == Full && len(b.objects) >= len(f.objects) })
 }
 
 // listedLocked returns the objects that a listing shows.
@@ -136,7 +143,7 @@ func (l *Link) draw(r *http.Request) fate {
 		drawn.share = 0
 	}
 	for _, f := range b.faults {
-		if f.Kind == Stale || f.DownloadsOnly && !isDownload(r) {
+		if f.Kind == Stale || f.Kind == Full || f.DownloadsOnly && !isDownload(r) {
 			continue
 		}
 		switch f.seen++; {

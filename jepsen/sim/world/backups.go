@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/internal/async"
@@ -154,32 +155,43 @@ func (w *world) prepareResident(ctx context.Context) (err error) {
 // shortID returns the part of a cluster's ID that the names of its backups contain.
 func shortID(id string) string { return id[:min(len(id), 8)] }
 
+// saveChange makes a backup due, and returns the revision that the backup must contain.
+func (w *world) saveChange(ctx context.Context) (hawser.Revision, error) {
+	saved, err := w.backups.resident.conn.Agent("backed-up").Save(ctx, nil, client.Overwrite())
+	return saved.Revision, err
+}
+
 // awaitBackup waits until a backup contains the cluster's present revision, and returns the cluster's
 // status.
 func (w *world) awaitBackup(ctx context.Context) (client.Status, error) {
-	conn := w.backups.resident.conn
-	saved, err := conn.Agent("backed-up").Save(ctx, nil, client.Overwrite())
+	revision, err := w.saveChange(ctx)
 	if err != nil {
 		return client.Status{}, err
 	}
-	status, err := conn.Cluster().Status(ctx)
+	status, err := w.backups.resident.conn.Cluster().Status(ctx)
 	if err != nil {
 		return status, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	return status, w.awaitRevision(ctx, status.ClusterID, revision, catchUpVerdict, catchUpTime)
+}
+
+// awaitRevision waits until a backup of the cluster contains a revision. After timeout, it returns a
+// violation of the named check.
+func (w *world) awaitRevision(ctx context.Context, clusterID string, revision hawser.Revision, verdict string, timeout time.Duration) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	place, newest := w.place(w.location.Bucket, operator, nil), backupstore.Choice{}
 	for names := []string(nil); async.Sleep(ctx, 200*time.Millisecond); {
 		if now := w.location.Names(); !slices.Equal(names, now) || err != nil {
 			names = now
-			newest, err = backupstore.Choose(ctx, place, backupstore.Query{Cluster: status.ClusterID, Secrets: w.backups.keys.secrets()})
+			newest, err = backupstore.Choose(ctx, place, backupstore.Query{Cluster: clusterID, Secrets: w.backups.keys.secrets()})
 		}
-		if err == nil && newest.Header.Revision >= saved.Revision {
-			w.count(catchUpVerdict)
-			return status, nil
+		if err == nil && newest.Header.Revision >= revision {
+			w.count(verdict)
+			return nil
 		}
 	}
-	return status, &runner.BehaviorError{What: catchUpVerdict, Err: errors.Join(
-		fmt.Errorf("after %s, the newest backup %q has revision %d instead of %d", catchUpTime, newest.Name, newest.Header.Revision, saved.Revision), err,
+	return &runner.BehaviorError{What: verdict, Err: errors.Join(
+		fmt.Errorf("after %s, the newest backup %q has revision %d instead of %d", timeout, newest.Name, newest.Header.Revision, revision), err,
 	)}
 }

@@ -72,6 +72,7 @@ var kinds = map[string]kind{
 	"bucket-cut":      {targets: noNodes, do: harmBucket(bucket.Cut), needsBackups: true},
 	"bucket-stall":    {targets: noNodes, do: harmBucket(bucket.Stall), needsBackups: true},
 	"bucket-throttle": {targets: noNodes, do: harmBucket(bucket.Throttle), needsBackups: true},
+	fullBucket:        {targets: noNodes, do: (*injection).fillBucket, needsBackups: true},
 	staleListings:     {targets: noNodes, do: harmBucket(bucket.Stale), needsBackups: true},
 	LoseCluster:       {targets: noNodes, do: (*injection).hinderRestore, needsBackups: true},
 	rehearsal:         {targets: noNodes, do: (*injection).rehearse, needsBackups: true, needsService: true},
@@ -88,6 +89,7 @@ const LoseCluster = "lose-cluster"
 const (
 	rehearsal, backupNow, staleListings = "rehearsal", "backup-now", "bucket-stale"
 	rotateKey, ownKeys, flipOne         = "rotate-key", "own-keys", "flip-one"
+	fullBucket                          = "bucket-full"
 )
 
 // Kinds returns the sorted kinds of faults that random plans can include.

@@ -74,17 +74,23 @@ func parseNames(names []string) (files []backupstore.File) {
 }
 
 // checkChange checks a new or removed file. No fault damages a file, so a file may be removed only if it
-// has expired, or if a purge has written a copy.
+// has expired, or if a purge has written a copy. No file may be replaced, and the last archive must stay.
 func (w *world) checkChange(c bucket.Change) {
-	if c.Existed { // two writers that begin in the same second use the same name
+	if c.Existed {
 		w.location.removals.Add(1)
 	}
 	if c.Data != nil {
+		if c.Existed { // two writers that begin in the same second use the same name
+			w.report(intactVerdict, fmt.Errorf("%s has replaced %s", c.Client, c.Name))
+		}
 		w.checkEncrypted(c)
 		return
 	}
 	w.count(intactVerdict)
 	f, _ := backupstore.NewFile(c.Name, 0)
+	if !slices.ContainsFunc(parseNames(c.Names), func(other backupstore.File) bool { return other.Cluster == f.Cluster && isArchive(other) }) {
+		w.report(intactVerdict, fmt.Errorf("%s has removed %s, and no archive of its cluster is left", c.Client, c.Name))
+	}
 	minAge, isCopy := keepBackups, func(other backupstore.File) bool {
 		return other.Cluster == f.Cluster && !other.IsIncrement() && other.At.Sub(f.At).Abs() <= nameError
 	}
@@ -154,6 +160,11 @@ func (w *world) checkArchiveCount(l life) {
 func (w *world) checkLocation(ctx context.Context) error {
 	for !w.location.IsHealthy() { // the bucket ends each stalled request that its client does not end
 		time.Sleep(time.Second)
+	}
+	if w.has(fullBucket) {
+		if err := w.checkFullBucket(ctx); err != nil {
+			return err
+		}
 	}
 	if _, err := w.awaitBackup(ctx); err != nil {
 		return err
