@@ -4,6 +4,7 @@
 package backupclient
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,6 +16,10 @@ import (
 	"github.com/hawserdb/hawser/internal/flowcontrol/stall"
 	"github.com/hawserdb/hawser/snapshot"
 )
+
+// isBootstrapToken reports whether t was created with its cluster. The ID of such a token is the beginning
+// of its hash, while all other tokens have random IDs.
+func isBootstrapToken(t snapshot.Token) bool { return bytes.HasPrefix(t.SHA256[:], t.ID[:]) }
 
 // compareAccess returns an error if the cluster lacks a token or a rule of the archive.
 func (o Options) compareAccess(ctx context.Context, conn Exporter, want snapshot.Access) error {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -28,6 +29,9 @@ type RestoreOptions struct {
 	// WithoutAccess omits the tokens and rules. KeepOpen restores them, but does not enable access
 	// control.
 	WithoutAccess, KeepOpen bool
+	// WithoutBootstrapTokens omits the administrator's tokens that were created with earlier clusters or
+	// folders. A new folder has its own such token, so each restore would otherwise add one.
+	WithoutBootstrapTokens bool
 	// DryRun only verifies the archive, and checks that the cluster is empty.
 	DryRun bool
 	// PlanRetention requests the field Retention of the result.
@@ -68,6 +72,9 @@ func Restore(ctx context.Context, conn *client.Client, a *snapshot.Archive, o Re
 		if r.Access, err = a.Access(); err != nil {
 			return r, err
 		}
+	}
+	if o.WithoutBootstrapTokens {
+		r.Access.Tokens = slices.DeleteFunc(r.Access.Tokens, isBootstrapToken)
 	}
 	before := o.status(ctx, conn)
 	if err := checkTagsSupported(ctx, a, before); err != nil {

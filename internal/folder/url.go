@@ -22,6 +22,9 @@ const Scheme = "file:"
 // MarkerFile is the name of the file that identifies a directory as a Hawser folder.
 const MarkerFile = "hawser-folder"
 
+// BackupFile is the name of the optional file in a folder that configures its scheduled backups.
+const BackupFile = "backup.yaml"
+
 var (
 	escape       = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 	windowsDrive = regexp.MustCompile(`^/[A-Za-z]:`)

@@ -95,11 +95,18 @@ func AtFromFlag(c *cli.Context) (time.Time, error) {
 	return parsePastTime(c.String(FlagAt), time.Now())
 }
 
+// dateLayouts lists the accepted forms of a time with a date, besides RFC 3339. The names of backups
+// begin with the compact form.
+var dateLayouts = []string{
+	"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04",
+	"20060102T150405Z0700", "20060102T150405",
+}
+
 // parsePastTime parses a time in the past. A time without a zone uses the zone of now. A time without
 // a date means its most recent occurrence.
 func parsePastTime(text string, now time.Time) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04"} {
+	for _, layout := range dateLayouts {
 		if err != nil {
 			at, err = time.ParseInLocation(layout, text, now.Location())
 		}

@@ -17,13 +17,10 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
-// backupFile is the optional file in a folder that configures its scheduled backups.
-const backupFile = "backup.yaml"
-
 // readBackup returns the backup settings of the folder at path. They are zero if the folder has no
-// backupFile.
+// [folder.BackupFile].
 func readBackup(ctx context.Context, path string) (cluster.Backup, error) {
-	file := filepath.Join(path, backupFile)
+	file := filepath.Join(path, folder.BackupFile)
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return cluster.Backup{}, nil
 	}

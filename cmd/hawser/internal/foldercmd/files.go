@@ -42,7 +42,7 @@ const minFreeBytes = 64 << 20
 // harmless lists the files that a new folder may contain: its backup settings, and files that tools leave.
 var harmless = []string{
 	".DS_Store", ".directory", ".dropbox", ".gitignore", ".gitkeep", ".localized", ".stfolder", ".stignore", "@eaDir", "Icon\r",
-	"Thumbs.db", "desktop.ini", "lost+found", backupFile,
+	"Thumbs.db", "desktop.ini", "lost+found", folder.BackupFile,
 }
 
 // isHarmless reports whether a new folder may contain name. macOS stores attributes in "._" files.

@@ -8,6 +8,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/queue"
 	"github.com/hawserdb/hawser/internal/backupclient"
 	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/folder"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -109,6 +113,7 @@ func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 	c, h := r.c, o.Header()
 	options := backupclient.RestoreOptions{Options: displayOptions(r.env), WithoutAccess: c.Bool(flagWithoutAccess), DryRun: c.Bool(cmdutil.FlagDryRun)}
 	options.Stall, options.PlanRetention = stallTimeout(c), true
+	options.WithoutBootstrapTokens = cmdutil.Folder(c) != nil
 	if options.Continues, err = continuedCluster(c, o.Header()); err != nil {
 		return err
 	}
@@ -142,7 +147,23 @@ func restoreAll(r backupReader, o opened, conn *client.Client) (err error) {
 		view.Retention = &retentionView{plan.PausedUntil, plan.Agents, plan.Versions}
 	}
 	noteAccess(r.env, view)
+	r.noteLackingSchedule(o)
 	return printImported(r.env, c, view, o.Archive)
+}
+
+// noteLackingSchedule warns if the restore's source is a backup location, and its target is a folder that
+// writes no backups. It does not create the settings, because no backup contains them, and because a copy
+// must not write to the location of its source.
+func (r backupReader) noteLackingSchedule(o opened) {
+	target := cmdutil.Folder(r.c)
+	if target == nil || o.store == nil {
+		return
+	}
+	settings := filepath.Join(target.Node().Path, folder.BackupFile)
+	if _, err := os.Stat(settings); errors.Is(err, fs.ErrNotExist) {
+		r.notef("this folder writes no backups, because a backup does not contain %s; copy or create %s, which applies when the folder's node next starts",
+			folder.BackupFile, settings)
+	}
 }
 
 // noteLackingAccess warns if o omits its cluster's tokens and rules, and reports whether it does.
