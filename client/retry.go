@@ -215,6 +215,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 		c.router.rejected(e, &cl.order, wire.Leader{}, false)
 	default:
 		c.router.failed(e)
+		cl.order.recordSilence(e)
 	}
 
 	switch d := c.unconfirmedFor(budget); {

@@ -56,8 +56,18 @@ type attemptOrder struct {
 	// tried lists the endpoints tried in this round. rounds counts the completed rounds.
 	tried  []*endpoint
 	rounds int
+	// silent lists the endpoints that have not responded to an attempt of the call. Later rounds try
+	// them after the others, even if their penalty has expired.
+	silent []*endpoint
 	// timeout is the response timeout of the current attempt's endpoint.
 	timeout time.Duration
+}
+
+// recordSilence records that e has not responded.
+func (t *attemptOrder) recordSilence(e *endpoint) {
+	if !slices.Contains(t.silent, e) {
+		t.silent = append(t.silent, e)
+	}
 }
 
 // retryAt makes e the endpoint of the next attempt.
@@ -127,6 +137,8 @@ func (r *router) bestLocked(t *attemptOrder, candidates []*endpoint) *endpoint {
 		case e == t.hint:
 			return -1
 		case !e.foreign.IsZero():
+			return 7
+		case slices.Contains(t.silent, e):
 			return 6
 		case now.Before(e.penaltyUntil):
 			return 5

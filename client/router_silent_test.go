@@ -1,0 +1,42 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
+)
+
+// Claim: after a round without success, a call returns to the nodes that have responded before it waits
+// for a frozen leader again. Method: both followers answer their first attempt late and without a
+// result, as they do while they forward it to the frozen leader.
+func TestRoute_SilentNodeIsRetriedLast(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 3)
+		a := c.Agent("a")
+		for range 3 {
+			save(t, a)
+			synctest.Wait()
+		}
+		elected := time.Now().Add(time.Second)
+		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+			switch {
+			case call.Node == 0:
+				return fakecluster.Hang(ctx, call)
+			case call.Method == "Save" && time.Now().Before(elected):
+				time.Sleep(450 * time.Millisecond)
+				return fakecluster.Refuse(hawser.CodeOutcomeUnknown)(ctx, call)
+			}
+			return call.Execute()
+		})
+		if took := elapsed(func() { save(t, a) }); took < time.Second || took > 1500*time.Millisecond {
+			t.Errorf("the save took %v, and a successor led after 1s", took)
+		}
+	})
+}
