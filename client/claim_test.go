@@ -7,20 +7,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-// testCluster is a cluster whose instances connect through proxies that can be cut.
+// testCluster is a cluster whose instances connect through links that can be cut.
 type testCluster struct {
 	t       *testing.T
 	cluster *hawsertest.Cluster
@@ -31,7 +33,7 @@ type testCluster struct {
 type member struct {
 	*client.Client
 
-	line   *proxy
+	link   cuttableLink
 	shared bool
 	lease  *client.Lease
 }
@@ -56,17 +58,21 @@ func bothForms(t *testing.T, test func(t *testing.T, c testCluster)) {
 	t.Helper()
 	for name, shared := range map[string]bool{"a lease each": false, "one lease": true} {
 		t.Run(name, func(t *testing.T) {
-			c := newTestCluster(t)
-			c.shared = shared
-			test(t, c)
+			withCluster(t, func(t *testing.T, c testCluster) {
+				t.Helper()
+				c.shared = shared
+				test(t, c)
+			})
 		})
 	}
 }
 
 func (c testCluster) join(instance string) *member {
 	c.t.Helper()
-	m := &member{line: newProxy(c.t, c.cluster.Endpoint(0)), shared: c.shared}
-	dialled, err := client.Dial(client.Config{Endpoints: []string{m.line.address}, Instance: instance})
+	m := &member{shared: c.shared}
+	dialled, err := client.Dial(client.Config{
+		Endpoints: []string{c.cluster.Endpoint(0)}, Instance: instance, DialOptions: []grpc.DialOption{grpc.WithContextDialer(m.link.dial)},
+	})
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -75,61 +81,44 @@ func (c testCluster) join(instance string) *member {
 	return m
 }
 
-// proxy forwards TCP connections until it is cut.
-type proxy struct {
-	address string
-
+// cuttableLink opens connections on the simulated network until it is cut.
+type cuttableLink struct {
 	mu    sync.Mutex
-	dead  bool
+	isCut bool
 	conns []net.Conn
 }
 
-func newProxy(t *testing.T, to string) *proxy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+func (l *cuttableLink) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := simtest.DialContext(ctx, "tcp", address)
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	ln := &proxy{address: l.Addr().String()}
-	t.Cleanup(func() { _ = l.Close(); ln.cut() })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			out, err := net.Dial("tcp", to)
-			if err != nil || !ln.add(in, out) {
-				_ = in.Close()
-				continue
-			}
-			go func() { _, _ = io.Copy(out, in); _ = out.Close() }()
-			go func() { _, _ = io.Copy(in, out); _ = in.Close() }()
-		}
-	}()
-	return ln
-}
-
-func (l *proxy) add(conns ...net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.conns = append(l.conns, conns...)
-	return !l.dead
+	if l.isCut {
+		return nil, errors.Join(errors.New("the link is cut"), conn.Close())
+	}
+	l.conns = append(l.conns, conn)
+	return conn, nil
 }
 
-func (l *proxy) cut() {
+func (l *cuttableLink) cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dead = true
+	l.isCut = true
 	for _, c := range l.conns {
 		_ = c.Close()
 	}
 }
 
-func newTestCluster(t *testing.T) testCluster {
+// withCluster runs a test with a cluster of one node in virtual time, so that a busy machine cannot make
+// a lease expire.
+func withCluster(t *testing.T, test func(t *testing.T, c testCluster)) {
 	t.Helper()
-	t.Parallel()
-	return testCluster{t: t, cluster: hawsertest.StartCluster(t, 1)}
+	simtest.Run(t, func(t *testing.T) {
+		t.Helper()
+		test(t, testCluster{t: t, cluster: simtest.StartCluster(t, 1, simtest.InMemory)})
+	})
 }
 
 func must[T any](t *testing.T) func(T, error) T {
@@ -204,7 +193,8 @@ func TestClaim_OwnerIsCutOff(t *testing.T) { bothForms(t, claimOwnerIsCutOff) }
 func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 	t.Helper()
 	alice, bob := c.join("alice"), c.join("bob")
-	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), alice.under(t, time.Second)))
+	const ttl = time.Second
+	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), alice.under(t, ttl)))
 	var ended time.Time
 	done := make(chan error)
 	go func() {
@@ -214,7 +204,7 @@ func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 			return context.Cause(ctx)
 		})
 	}()
-	time.Sleep(1500 * time.Millisecond) // sleep longer than the TTL, so that the claim must be renewed
+	time.Sleep(ttl * 3 / 2) // the claim must be renewed meanwhile
 	if err := own.Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -226,14 +216,12 @@ func claimOwnerIsCutOff(t *testing.T, c testCluster) {
 	}()
 	awaitOwner(t, bob, "a", func(h hawser.Holding) bool { return h.Waiting == 1 })
 	cut := time.Now()
-	alice.line.cut()
+	alice.link.cut()
 	if err := <-done; !errors.Is(err, hawser.ErrOwnershipLost) {
 		t.Errorf("Do ended with %v", err)
 	}
 	saved := <-granted
-	// The takeover must come after Do has ended, and within the default TTL. "make takeover"
-	// measures the exact delay.
-	if !ended.Before(saved) || saved.Sub(cut) > hawser.DefaultTTL {
+	if !ended.Before(saved) || saved.Sub(cut) > ttl+300*time.Millisecond {
 		t.Errorf("cut off, Do ended after %s, the successor has saved after %s", ended.Sub(cut), saved.Sub(cut))
 	}
 	if err := own.Do(t.Context(), func(context.Context) error { t.Error("started"); return nil }); !errors.Is(err, hawser.ErrOwnershipLost) {
@@ -309,141 +297,144 @@ func claimUnclaimAndForce(t *testing.T, c testCluster) {
 // A semaphore admits as many holders as its capacity, each with its own fence. An invalid TTL is
 // rejected.
 func TestLock_Semaphore(t *testing.T) {
-	c := newTestCluster(t)
-	alice, bob, carol := c.join("alice"), c.join("bob"), c.join("carol")
-	one := must[*client.Lock](t)(alice.Lock(t.Context(), "gpu", client.Capacity(2)))
-	two := must[*client.Lock](t)(bob.Lock(t.Context(), "gpu", client.Capacity(2)))
-	if one.Fence().Token >= two.Fence().Token {
-		t.Errorf("fences %d, then %d", one.Fence().Token, two.Fence().Token)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := carol.Lock(ctx, "gpu", client.Capacity(2)); !errors.Is(err, hawser.ErrDeadline) {
-		t.Errorf("a third holder: %v", err)
-	}
-	var held []hawser.Holding
-	for h, err := range carol.Holdings(t.Context(), hawser.ResourceLock, "") {
-		if err != nil {
-			t.Fatal(err)
+	withCluster(t, func(t *testing.T, c testCluster) {
+		alice, bob, carol := c.join("alice"), c.join("bob"), c.join("carol")
+		one := must[*client.Lock](t)(alice.Lock(t.Context(), "gpu", client.Capacity(2)))
+		two := must[*client.Lock](t)(bob.Lock(t.Context(), "gpu", client.Capacity(2)))
+		if one.Fence().Token >= two.Fence().Token {
+			t.Errorf("fences %d, then %d", one.Fence().Token, two.Fence().Token)
 		}
-		held = append(held, h)
-	}
-	if len(held) != 1 || len(held[0].Holders) != 2 || held[0].Capacity != 2 {
-		t.Errorf("holdings %+v", held)
-	}
-	if _, err := carol.Lock(t.Context(), "gpu"); !errors.Is(err, hawser.ErrRefused) {
-		t.Errorf("another capacity: %v", err)
-	}
-	for _, ttl := range []time.Duration{0, -1, hawser.MinTTL - 1, hawser.MaxTTL + 1} {
-		if _, err := carol.Lock(t.Context(), "x", client.TTL(ttl)); !errors.Is(err, hawser.ErrInvalid) {
-			t.Errorf("a time to live of %s: %v", ttl, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if _, err := carol.Lock(ctx, "gpu", client.Capacity(2)); !errors.Is(err, hawser.ErrDeadline) {
+			t.Errorf("a third holder: %v", err)
 		}
-	}
+		var held []hawser.Holding
+		for h, err := range carol.Holdings(t.Context(), hawser.ResourceLock, "") {
+			if err != nil {
+				t.Fatal(err)
+			}
+			held = append(held, h)
+		}
+		if len(held) != 1 || len(held[0].Holders) != 2 || held[0].Capacity != 2 {
+			t.Errorf("holdings %+v", held)
+		}
+		if _, err := carol.Lock(t.Context(), "gpu"); !errors.Is(err, hawser.ErrRefused) {
+			t.Errorf("another capacity: %v", err)
+		}
+		for _, ttl := range []time.Duration{0, -1, hawser.MinTTL - 1, hawser.MaxTTL + 1} {
+			if _, err := carol.Lock(t.Context(), "x", client.TTL(ttl)); !errors.Is(err, hawser.ErrInvalid) {
+				t.Errorf("a time to live of %s: %v", ttl, err)
+			}
+		}
+	})
 }
 
 // A claim, and a wait for a claim, survive a leader change.
 func TestClaim_OutlivesTheLeader(t *testing.T) {
 	testutil.Long(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	dial := func(instance string) *client.Client {
-		m, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}, Instance: instance})
-		if err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		dial := func(instance string) *client.Client {
+			m, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}, Instance: instance})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = m.Close() })
+			return m
+		}
+		alice, bob := dial("alice"), dial("bob")
+		own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), client.TTL(10*time.Second)))
+		granted := make(chan error)
+		go func() {
+			_, err := bob.Agent("a").Claim(t.Context())
+			granted <- err
+		}()
+		cluster.KillLeader()
+		for i := range 11 { // keep saving for longer than the TTL
+			must[hawser.Version](t)(own.Save(t.Context(), fmt.Append(nil, i)))
+			time.Sleep(time.Second)
+		}
+		if err := own.Err(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = m.Close() })
-		return m
-	}
-	alice, bob := dial("alice"), dial("bob")
-	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), client.TTL(10*time.Second)))
-	granted := make(chan error)
-	go func() {
-		_, err := bob.Agent("a").Claim(t.Context())
-		granted <- err
-	}()
-	cluster.KillLeader()
-	for i := range 11 { // keep saving for longer than the TTL
-		must[hawser.Version](t)(own.Save(t.Context(), fmt.Append(nil, i)))
-		time.Sleep(time.Second)
-	}
-	if err := own.Err(); err != nil {
-		t.Fatal(err)
-	}
-	if err := own.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-granted; err != nil {
-		t.Error(err)
-	}
+		if err := own.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-granted; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A watch reports every save once and in order, resumes from a cursor, and rejects a cursor from
 // the future.
 func TestWatch_FromACursor(t *testing.T) {
-	c := newTestCluster(t)
-	alice := c.join("alice")
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	const saves = 50
-	var numbers []uint64
-	var middle hawser.Cursor
-	begun := false
-	var saving sync.WaitGroup
-	for b, err := range alice.Watch(ctx, client.Name("a"), client.Kinds(hawser.EventVersionSaved)) {
-		if err != nil {
-			t.Fatal(err)
+	withCluster(t, func(t *testing.T, c testCluster) {
+		alice := c.join("alice")
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		const saves = 50
+		var numbers []uint64
+		var middle hawser.Cursor
+		begun := false
+		var saving sync.WaitGroup
+		for b, err := range alice.Watch(ctx, client.Name("a"), client.Kinds(hawser.EventVersionSaved)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !begun { // start saving after the first batch of events, because the watch is then established and reports every later save
+				begun = true
+				saving.Go(func() {
+					a, other := alice.Agent("a"), alice.Agent("b")
+					for i := range saves {
+						must[hawser.Version](t)(a.Save(ctx, fmt.Append(nil, i)))
+						must[hawser.Version](t)(other.Save(ctx, fmt.Append(nil, i)))
+					}
+				})
+			}
+			for _, e := range b.Events {
+				numbers = append(numbers, e.Number)
+			}
+			if len(numbers) >= saves/2 && middle.IsZero() {
+				middle = b.Cursor
+			}
+			if len(numbers) >= saves {
+				break
+			}
 		}
-		if !begun { // start saving after the first batch of events, because the watch is then established and reports every later save
-			begun = true
-			saving.Go(func() {
-				a, other := alice.Agent("a"), alice.Agent("b")
-				for i := range saves {
-					must[hawser.Version](t)(a.Save(ctx, fmt.Append(nil, i)))
-					must[hawser.Version](t)(other.Save(ctx, fmt.Append(nil, i)))
+		saving.Wait()
+		want := make([]uint64, saves)
+		for i := range want {
+			want[i] = uint64(i) + 1
+		}
+		if !slices.Equal(numbers, want) {
+			t.Fatalf("told of %v", numbers)
+		}
+		for b, err := range alice.Watch(ctx, client.Name("a"), client.After(middle)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(b.Events) > 0 {
+				if first := b.Events[0].Number; first <= saves/2 || first > saves {
+					t.Errorf("goes on at %d", first)
 				}
-			})
-		}
-		for _, e := range b.Events {
-			numbers = append(numbers, e.Number)
-		}
-		if len(numbers) >= saves/2 && middle.IsZero() {
-			middle = b.Cursor
-		}
-		if len(numbers) >= saves {
-			break
-		}
-	}
-	saving.Wait()
-	want := make([]uint64, saves)
-	for i := range want {
-		want[i] = uint64(i) + 1
-	}
-	if !slices.Equal(numbers, want) {
-		t.Fatalf("told of %v", numbers)
-	}
-	for b, err := range alice.Watch(ctx, client.Name("a"), client.After(middle)) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if len(b.Events) > 0 {
-			if first := b.Events[0].Number; first <= saves/2 || first > saves {
-				t.Errorf("goes on at %d", first)
+				break
 			}
-			break
 		}
-	}
-	for _, bad := range []struct {
-		after hawser.Cursor
-		want  error
-	}{
-		{hawser.Cursor{Generation: middle.Generation, Revision: 1 << 50}, hawser.ErrInvalid},
-		{hawser.Cursor{Generation: middle.Generation + 1, Revision: 1}, hawser.ErrWrongGeneration},
-	} {
-		for _, err := range alice.Watch(ctx, client.After(bad.after)) {
-			if !errors.Is(err, bad.want) {
-				t.Errorf("a watch from %+v: %v", bad.after, err)
+		for _, bad := range []struct {
+			after hawser.Cursor
+			want  error
+		}{
+			{hawser.Cursor{Generation: middle.Generation, Revision: 1 << 50}, hawser.ErrInvalid},
+			{hawser.Cursor{Generation: middle.Generation + 1, Revision: 1}, hawser.ErrWrongGeneration},
+		} {
+			for _, err := range alice.Watch(ctx, client.After(bad.after)) {
+				if !errors.Is(err, bad.want) {
+					t.Errorf("a watch from %+v: %v", bad.after, err)
+				}
+				break
 			}
-			break
 		}
-	}
+	})
 }

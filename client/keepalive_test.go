@@ -15,8 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // slowRenewals delays the responses to renewals, and signals each one that arrives.
@@ -57,37 +57,38 @@ func (s slowStream) RecvMsg(m any) error {
 // renewal timeout.
 func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	testutil.Medium(t)
-	t.Parallel()
-	slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
-	c, err := client.Dial(client.Config{
-		Endpoints:   []string{hawsertest.StartCluster(t, 1).Endpoint(0)},
-		DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(slow.intercept)},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	own, err := c.Agent("a").Claim(t.Context(), client.TTL(15*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	lost := make(chan error)
-	go func() {
-		lost <- own.Do(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) })
-	}()
-	for range 2 {
-		select {
-		case <-slow.arrived:
-		case err := <-lost:
-			t.Fatalf("no renewal arrived: %v", err)
+	simtest.Run(t, func(t *testing.T) {
+		slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
+		c, err := simtest.Client(client.Config{
+			Endpoints:   []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)},
+			DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(slow.intercept)},
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := own.Release(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if err := <-lost; !errors.Is(err, hawser.ErrOwnershipLost) {
-		t.Error(err)
-	}
+		defer func() { _ = c.Close() }()
+		own, err := c.Agent("a").Claim(t.Context(), client.TTL(15*time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		lost := make(chan error)
+		go func() {
+			lost <- own.Do(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) })
+		}()
+		for range 2 {
+			select {
+			case <-slow.arrived:
+			case err := <-lost:
+				t.Fatalf("no renewal arrived: %v", err)
+			}
+		}
+		if err := own.Release(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if err := <-lost; !errors.Is(err, hawser.ErrOwnershipLost) {
+			t.Error(err)
+		}
+	})
 }
 
 // cloggedStream is a stream that receives no response while a simulated large transfer occupies its
@@ -115,44 +116,45 @@ func (s cloggedStream) RecvMsg(m any) error {
 // renewal is answered on another connection.
 func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
 	testutil.Medium(t)
-	t.Parallel()
-	var full atomic.Pointer[grpc.ClientConn]
-	renewed, tell := context.WithCancel(t.Context())
-	defer tell()
-	intercept := func(
-		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
-	) (grpc.ClientStream, error) {
-		if strings.HasSuffix(method, "/Restore") {
-			full.Store(conn)
-			select {
-			case <-renewed.Done():
-			case <-ctx.Done():
-			}
-		}
-		stream, err := open(ctx, desc, conn, method, options...)
-		if strings.HasSuffix(method, "/KeepAlive") && err == nil {
-			stream = cloggedStream{stream, func() bool { return full.Load() == conn }, func() {
-				if other := full.Load(); other != nil && other != conn {
-					tell()
+	simtest.Run(t, func(t *testing.T) {
+		var full atomic.Pointer[grpc.ClientConn]
+		renewed, tell := context.WithCancel(t.Context())
+		defer tell()
+		intercept := func(
+			ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
+		) (grpc.ClientStream, error) {
+			if strings.HasSuffix(method, "/Restore") {
+				full.Store(conn)
+				select {
+				case <-renewed.Done():
+				case <-ctx.Done():
 				}
-			}}
+			}
+			stream, err := open(ctx, desc, conn, method, options...)
+			if strings.HasSuffix(method, "/KeepAlive") && err == nil {
+				stream = cloggedStream{stream, func() bool { return full.Load() == conn }, func() {
+					if other := full.Load(); other != nil && other != conn {
+						tell()
+					}
+				}}
+			}
+			return stream, err
 		}
-		return stream, err
-	}
-	c, err := client.Dial(client.Config{
-		Endpoints: []string{hawsertest.StartCluster(t, 1).Endpoint(0)}, OnlyEndpoints: true, RequestTimeout: time.Minute,
-		DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(intercept)},
+		c, err := simtest.Client(client.Config{
+			Endpoints: []string{simtest.StartCluster(t, 1, simtest.InMemory).Endpoint(0)}, OnlyEndpoints: true, RequestTimeout: time.Minute,
+			DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(intercept)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		save(t, c.Agent("a"))
+		own, err := c.Agent("a").Claim(t.Context(), client.TTL(30*time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Restore(t.Context()); err != nil || own.Err() != nil {
+			t.Errorf("restore: %v; claim: %v", err, own.Err())
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	save(t, c.Agent("a"))
-	own, err := c.Agent("a").Claim(t.Context(), client.TTL(30*time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := own.Restore(t.Context()); err != nil || own.Err() != nil {
-		t.Errorf("restore: %v; claim: %v", err, own.Err())
-	}
 }

@@ -4,6 +4,7 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -27,8 +28,21 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
+// network is the machine's network, or a simulated one.
+type network interface {
+	Listen(ctx context.Context, network, address string) (net.Listener, error)
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+type machineNetwork struct {
+	net.ListenConfig
+	net.Dialer
+}
+
 // hub connects the replicas of a test over loopback TCP by their ids.
 type hub struct {
+	network network
+
 	mu    sync.Mutex
 	addrs map[string]string
 	cut   map[string]bool // isolated replicas
@@ -36,13 +50,13 @@ type hub struct {
 }
 
 func newHub() *hub {
-	return &hub{addrs: map[string]string{}, cut: map[string]bool{}, conns: map[net.Conn][2]string{}}
+	return &hub{network: new(machineNetwork), addrs: map[string]string{}, cut: map[string]bool{}, conns: map[net.Conn][2]string{}}
 }
 
 // listen opens the stream layer of replica id.
 func (h *hub) listen(t testing.TB, id string) *hubStreams {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := h.network.Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +98,9 @@ func (s *hubStreams) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	if addr == "" || cut {
 		return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("no way from %s to %s", s.id, to)}
 	}
-	c, err := net.DialTimeout("tcp", addr, timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(timeout, time.Minute))
+	defer cancel()
+	c, err := s.hub.network.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +180,14 @@ var fast = Timeouts{Heartbeat: 300 * time.Millisecond, Lease: 300 * time.Millise
 // newGroup starts n replicas n1..nn and bootstraps them.
 func newGroup(t testing.TB, n int, tune func(*Config)) *group {
 	t.Helper()
+	return newGroupOn(t, new(machineNetwork), n, tune)
+}
+
+// newGroupOn is like newGroup, but uses the given network.
+func newGroupOn(t testing.TB, on network, n int, tune func(*Config)) *group {
+	t.Helper()
 	g := &group{t: t, base: shmDir(t), hub: newHub(), tune: tune, members: map[string]*member{}}
+	g.hub.network = on
 	t.Cleanup(g.close)
 	ids := make([]string, n)
 	for i := range ids {

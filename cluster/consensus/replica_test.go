@@ -4,8 +4,8 @@
 package consensus
 
 import (
-	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -13,6 +13,7 @@ import (
 
 	hawser "github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
 )
 
 // Three replicas elect a leader, replicate entries and survive the loss of that leader. A replica
@@ -287,40 +288,48 @@ func (h *hangFS) hook(call string, _ int) error {
 // A leader whose disk hangs (raft#503) does not block the cluster. It halts, the others elect a
 // leader, and its Propose and Close return in bounded time.
 func TestReplica_HungDisk(t *testing.T) {
-	disks := map[string]*hangFS{}
-	g := newGroup(t, 3, func(c *Config) {
-		h := &hangFS{release: make(chan struct{})}
-		disks[c.ID], c.FS = h, hooked(h.hook)
-		c.Timeouts.Hang, c.Timeouts.Close = 300*time.Millisecond, 500*time.Millisecond
-	})
-	leader := g.leader()
-	g.propose(leader, 2, 10)
-	disks[leader.id].hang.Store(true)
-	for i := range uint64(40) { // more entries than raft's queue holds
+	defer runtime.GC() // two collections empty the pools, whose compressors belong to the bubble
+	defer runtime.GC()
+	simnet.Test(t, func(t *testing.T, loopback *simnet.Host) {
+		const hangTimeout, closeTimeout = 300 * time.Millisecond, 500 * time.Millisecond
+		disks := map[string]*hangFS{}
+		g := newGroupOn(t, loopback, 3, func(c *Config) {
+			h := &hangFS{release: make(chan struct{})}
+			disks[c.ID], c.FS = h, hooked(h.hook)
+			c.Timeouts.Hang, c.Timeouts.Close = hangTimeout, closeTimeout
+			c.Retention.SnapshotEvery = time.Hour // a truncation would wait for the hung write's mutex, and stop virtual time
+		})
+		leader := g.leader()
+		g.propose(leader, 2, 10)
+		disks[leader.id].hang.Store(true)
+		for i := range uint64(40) { // more entries than raft's queue holds
+			start := time.Now()
+			err := leader.replica.Propose(command(t, "x", 1<<40+i, 10))
+			if d := time.Since(start); d > proposeTimeout {
+				t.Errorf("Propose took %v", d)
+			}
+			if err != nil {
+				break
+			}
+		}
+		eventually(t, "the halt", func() bool { return leader.halted() != nil })
+		if he, ok := errors.AsType[*halt.Error](leader.halted()); !ok || he.Reason != halt.Hung {
+			t.Errorf("halted with %v", leader.halted())
+		}
+		if leader.replica.IsLeader() {
+			t.Error("it still leads")
+		}
+		g.propose(g.leader(leader.id), 3, 10)
 		start := time.Now()
-		err := leader.replica.Propose(command(t, "x", 1<<40+i, 10))
-		if d := time.Since(start); d > 10*proposeTimeout {
-			t.Fatalf("Propose took %v", d)
+		if err := leader.replica.Close(t.Context()); err == nil || time.Since(start) > closeTimeout {
+			t.Errorf("close: %v after %v", err, time.Since(start))
 		}
-		if err != nil {
-			break
-		}
-	}
-	eventually(t, "the halt", func() bool { return leader.halted() != nil })
-	if he, ok := errors.AsType[*halt.Error](leader.halted()); !ok || he.Reason != halt.Hung {
-		t.Errorf("halted with %v", leader.halted())
-	}
-	if leader.replica.IsLeader() {
-		t.Error("it still leads")
-	}
-	g.propose(g.leader(leader.id), 3, 10)
-	start := time.Now()
-	if err := leader.replica.Close(context.Background()); err == nil || time.Since(start) > 30*time.Second {
-		t.Errorf("close: %v after %v", err, time.Since(start))
-	}
-	close(disks[leader.id].release)
-	// Leave the state machine open, because the process would exit now.
-	leader.replica = nil
+		// The process would exit now. Close what the replica has left open, so that its goroutines end.
+		close(disks[leader.id].release)
+		time.Sleep(time.Minute)
+		_ = errors.Join(leader.replica.snaps.close(), leader.replica.closeStores(), leader.machine.Close()) // a halted store may fail
+		leader.replica = nil
+	})
 }
 
 // A leader whose fsync fails is not re-elected repeatedly (raft#614). It halts once and stops
