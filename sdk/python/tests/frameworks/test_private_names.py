@@ -39,6 +39,7 @@ CLEAR_ERROR = re.compile(
 POSTGRES_CURSOR = "langgraph.checkpoint.postgres.PostgresSaver._cursor"  # an optional library; a copy checks it when it starts
 NOT_NAMES = {
     "_call_output",  # the end of item types in OpenAI's public API
+    "_blob_payloads",  # a channel that a graph may have
     "__is_for_execution__",  # a key that projects read from their config
     "__LANGGRAPH_DEFER_LOOPBACK_TRANSPORT",  # an environment variable
 }

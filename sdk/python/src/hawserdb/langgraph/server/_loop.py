@@ -9,7 +9,6 @@ A checkpointer cannot do that: its calls arrive late, lack untracked values, and
 from __future__ import annotations
 
 import contextlib
-import functools
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
@@ -21,31 +20,9 @@ from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
 from ._wire import Json
-from .compat import LANGGRAPH
+from .compat import PUT_CHECKPOINT, LoopHook
 
 Writes = Sequence[tuple[str, Any]]
-NO_WRITES = "__no_writes__"  # a channel whose value LangGraph saves, and otherwise ignores
-_FIELDS = ("put_writes", "_put_checkpoint", "checkpoint_metadata", "updated_channels")
-
-LANGGRAPH.check(
-    {
-        "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
-        **{f"langgraph.pregel._loop.PregelLoop.{name}": "" for name in _FIELDS},
-    }
-)
-
-
-class _Hook:
-    """Replaces a method of one loop. LangGraph needs a bound method, and the saver needs the loop to be freed at once."""
-
-    def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
-        self._loop, self._name, self._function, self._earlier = weakref.ref(loop), name, function, vars(loop).get(name)
-        setattr(loop, name, self._call)
-
-    def _call(self, *args: Any, **options: Any) -> Any:
-        loop = self._loop()
-        proceed = self._earlier or functools.partial(getattr(type(loop), self._name), loop)
-        return self._function(functools.partial(proceed, **options), *args)
 
 
 class Steps:
@@ -81,7 +58,7 @@ class Steps:
 
     def on_writes(self, change: Callable[[str, Writes], Writes]) -> None:
         """Pass the id and the writes of each ended task to a function, and continue with the writes that it returns."""
-        _Hook(self._loop, "put_writes", lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)))
+        LoopHook(self._loop, "put_writes", lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)))
 
     def on_checkpoint(self, around: Callable[[Json], contextlib.AbstractContextManager[None]]) -> None:
         """Create each checkpoint within a context. The argument is the metadata object that the checkpointer will receive."""
@@ -92,7 +69,7 @@ class Steps:
             with around(metadata):
                 return proceed(metadata)
 
-        _Hook(self._loop, "_put_checkpoint", put)
+        LoopHook(self._loop, PUT_CHECKPOINT, put)
 
     def on_continue(self, checkpoint_id: str, prepare: Callable[[], None]) -> None:
         """Call a function before the step that follows a stored checkpoint. A graph with new input has no such step."""
@@ -104,7 +81,7 @@ class Steps:
             awaited.clear()
             return proceed()
 
-        _Hook(self._loop, "tick", tick)
+        LoopHook(self._loop, "tick", tick)
 
     def later_save(self) -> Callable[[], None]:
         """Return a function that saves the present checkpoint. Call it before the graph creates its next checkpoint."""
@@ -116,7 +93,7 @@ class Steps:
             present = loop.checkpoint, loop.channels, loop.updated_channels
             loop.checkpoint, loop.channels, loop.updated_channels = earlier
             try:
-                loop._put_checkpoint(loop.checkpoint_metadata)
+                getattr(loop, PUT_CHECKPOINT)(loop.checkpoint_metadata)
             finally:
                 loop.checkpoint, loop.channels, loop.updated_channels = present
 

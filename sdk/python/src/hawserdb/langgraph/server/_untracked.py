@@ -19,12 +19,12 @@ from langgraph.checkpoint.base import WRITES_IDX_MAP, CheckpointTuple
 from langgraph.checkpoint.serde.types import TASKS
 from langgraph.types import Send
 
-from ._loop import NO_WRITES, Steps, Writes
+from ._loop import Steps, Writes
 from ._wire import Json
+from .compat import NO_WRITES, UNTRACKED_CACHES
 
 MARK = "hawser_untracked"  # the key in a checkpoint
 MAX_COUNT = 2**63  # a checkpoint cannot contain larger integers
-CACHES = {"_blob_payloads"}  # Deep Agents reads these payloads from its backend again
 
 
 class UntrackedValueLost(BaseException):
@@ -87,7 +87,7 @@ class Untracked:
                 lost.update(mark["lost"])
 
         def prepare() -> None:
-            if missing := (lost & steps.untracked) - CACHES:
+            if missing := (lost & steps.untracked) - UNTRACKED_CACHES:
                 raise UntrackedValueLost(missing)
             steps.set_values(own.get("counters", {}))
 

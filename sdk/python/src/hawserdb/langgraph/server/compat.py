@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import types
 import weakref
@@ -20,12 +21,17 @@ LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2.25")
 SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 
 IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were written for LangGraph's server read this key
+NO_WRITES = "__no_writes__"  # a channel whose value LangGraph saves, and otherwise ignores
+PUT_CHECKPOINT = "_put_checkpoint"  # the method with which a loop creates and saves a checkpoint
+UNTRACKED_CACHES = {"_blob_payloads"}  # Deep Agents reads the values of this channel from its backend again
 
 LANGGRAPH.refuse_newer()
 
 _LOOP, _NODE = "langgraph.pregel._loop.PregelLoop", "langgraph.pregel._read.PregelNode"
 _LANGGRAPH_PARTS = {
     **{f"{_LOOP}.{name}": "" for name in ("channels", "tasks", "tick.control")},
+    **{f"{_LOOP}.{name}": "" for name in ("put_writes", PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")},
+    "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
     "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
     "langgraph.pregel.main.Pregel.__init__._serde_allowlist": "",
@@ -134,6 +140,19 @@ def copy_of(graph: Any, **changes: object) -> Any:
     copy = graph.copy(changes)
     copy._serde_allowlist = graph._serde_allowlist
     return copy
+
+
+class LoopHook:
+    """Replaces a method of one loop. LangGraph needs a bound method, and the saver needs the loop to be freed at once."""
+
+    def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
+        self._loop, self._name, self._function, self._earlier = weakref.ref(loop), name, function, vars(loop).get(name)
+        setattr(loop, name, self._call)
+
+    def _call(self, *args: Any, **options: Any) -> Any:
+        loop = self._loop()
+        proceed = self._earlier or functools.partial(getattr(type(loop), self._name), loop)
+        return self._function(functools.partial(proceed, **options), *args)
 
 
 class _RootControl(RunControl):
