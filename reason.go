@@ -30,6 +30,8 @@ const (
 	ReasonSequenceGap Reason = "sequence_gap"
 	// ReasonUnknownTxn means that a transaction never began, or is no longer recorded.
 	ReasonUnknownTxn Reason = "unknown_txn"
+	// ReasonPurged means that a restore found no agent or version, and that the agent was purged.
+	ReasonPurged Reason = "purged"
 )
 
 // ReasonOf returns the first reason in err's tree, or "" if there is none. The error of a retried call

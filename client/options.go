@@ -115,6 +115,7 @@ type readOptions struct {
 	rest        *string
 	onProgress  func(to string) bool
 	noMessages  bool
+	isDeleted   bool // read the agent in the trash
 	isForCache  bool // the caller only wants the state cached, and discards the result
 	sharesBase  bool // the result may share memory with the base version's state, because the caller does not modify the result
 	labels      map[string]string

@@ -74,6 +74,21 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	return cp, err
 }
 
+// RestoreDeleted returns the newest version of the deleted agent that [Agent.Undelete] would restore,
+// and changes nothing. It needs the same role as Undelete. Nodes before 0.5.0 respond as to
+// [Agent.Restore].
+//
+// Errors: hawser.ErrNotFound, hawser.ErrCorrupt.
+func (a *Agent) RestoreDeleted(ctx context.Context) (Checkpoint, error) {
+	if a.err != nil {
+		return Checkpoint{}, a.err
+	}
+	ctx, cancel := a.client.budget(ctx, 0)
+	defer cancel()
+	cp, _, err := a.fetch(ctx, readOptions{isDeleted: true}, nil, &attemptOrder{})
+	return cp, err
+}
+
 // FromBase supplies an earlier version of the agent, so that a restore fetches and decodes only the
 // changes since then. The client uses its cached state instead if that is closer. To read many
 // versions efficiently, restore them oldest first and pass each as the base of the next.
@@ -132,6 +147,9 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 // response and base, which may be nil, and caches it.
 func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *attemptOrder) (Checkpoint, versionMeta, error) {
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
+	if o.isDeleted {
+		req.Deleted, req.Messages, req.Effects = true, false, false
+	}
 	if base != nil {
 		req.Base = wire.BaseToProto(base.number, base.sha)
 	}
@@ -169,7 +187,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *cachedState, t *
 	at := versionMeta{
 		agent: a.id, number: v.Number, generation: hawser.Generation(in.header.GetGeneration()), sha: v.SHA256, chain: in.stored,
 	}
-	if difference == nil {
+	if difference == nil && !o.isDeleted {
 		a.client.cache.put(at, state)
 		in.end(!o.isForCache)
 	}

@@ -230,8 +230,6 @@ func (n *Node) linearizableView(ctx context.Context) (*fsm.View, error) {
 	return n.machine.View()
 }
 
-func (n *Node) purges(ctx context.Context) (backup.Purges, error) { return n.linearizableView(ctx) }
-
 // archiveHead returns the header, tokens and rules for an archive of view.
 func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
 	info := view.Info()

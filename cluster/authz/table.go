@@ -144,7 +144,13 @@ var Table = []Row{
 			checkSave(q, save)
 		}
 	}),
-	agentRow[*hawserv1.RestoreRequest](hawserv1.State_Restore_FullMethodName, auth.Read),
+	on(hawserv1.State_Restore_FullMethodName, auth.Read, ofAgent, func(q *permissionCheck, r *hawserv1.RestoreRequest) {
+		role := auth.Read
+		if r.GetDeleted() { // only a caller that could undelete the agent may read it
+			role = auth.Write
+		}
+		q.agent(role, r.GetAgent())
+	}),
 	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
 	listRow[*hawserv1.FindAgentsRequest](hawserv1.State_FindAgents_FullMethodName),
 	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *permissionCheck, _ *hawserv1.NamespacesRequest) {
@@ -297,6 +303,9 @@ var Table = []Row{
 		q.somewhere(auth.Read, "")
 	}).forSome(ofAll),
 	whole(hawserv1.Cluster_Trend_FullMethodName, auth.Read, ofCluster),
+	on(hawserv1.Cluster_BackupLocation_FullMethodName, auth.Write, "any agent", func(q *permissionCheck, _ *hawserv1.BackupLocationRequest) {
+		q.somewhere(auth.Write, "")
+	}).forSome(ofAll),
 	whole(hawserv1.Cluster_Limits_FullMethodName, auth.Operate, ofCluster),
 	whole(hawserv1.Cluster_SetLimits_FullMethodName, auth.Admin, ofCluster),
 	whole(hawserv1.Cluster_SetAudit_FullMethodName, auth.Admin, ofCluster),

@@ -27,7 +27,7 @@ func (s *Service) Show(ctx context.Context, r *hawserv1.ShowRequest) (*hawserv1.
 		}
 		version, err := q.Version(agent, r.GetVersion())
 		if err != nil {
-			return nil, err
+			return nil, explainPurge(q.View, agent, r.GetVersion(), err)
 		}
 		resp.Version = wire.VersionToProto(version)
 		return resp, nil

@@ -30,7 +30,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 		return err
 	}
 	defer closeView(view)
-	version, path, err := view.Path(agent, r.GetVersion())
+	version, path, err := requestedPath(view, agent, r)
 	if err != nil {
 		return err
 	}
@@ -55,6 +55,30 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 	err = restore.all(path.Places[held:], held == 0, first)
 	if err == nil && restore.more {
 		err = restore.effects()
+	}
+	return err
+}
+
+// requestedPath locates the version that r selects.
+func requestedPath(view *fsm.View, agent hawser.AgentID, r *hawserv1.RestoreRequest) (hawser.Version, history.Path, error) {
+	if r.GetDeleted() {
+		return view.DeletedPath(agent)
+	}
+	version, path, err := view.Path(agent, r.GetVersion())
+	return version, path, explainPurge(view, agent, r.GetVersion(), err)
+}
+
+// explainPurge adds [hawser.ReasonPurged] to the error of a read if a purge has removed the version. A
+// writer then knows that it must not recreate the agent from its cache.
+func explainPurge(view *fsm.View, agent hawser.AgentID, number uint64, err error) error {
+	missing, ok := errors.AsType[*hawser.Error](err)
+	if !ok || missing.Code != hawser.CodeNotFound && missing.Code != hawser.CodeVersionGone {
+		return err
+	}
+	if isPurged, failure := view.IsVersionPurged(agent, number); failure != nil {
+		return failure
+	} else if isPurged {
+		return missing.WithReason(hawser.ReasonPurged)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ package service
 import (
 	"context"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -61,6 +62,10 @@ func policyOf(r *hawserv1.SetRetentionRequest) (*history.SetRetention, error) {
 // tryRetention performs a dry run, and totals the data that policy would remove now.
 func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention) (*hawserv1.SetRetentionResponse, error) {
 	return query(ctx, s, nil, func(q reader) (*hawserv1.SetRetentionResponse, error) {
+		now, err := s.backend.Load().presentTime(ctx) // the view's time is that of the last write
+		if err != nil {
+			return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "retention", Key: policy.Prefix, Msg: "cannot get the cluster's time", Err: err}
+		}
 		resp := &hawserv1.SetRetentionResponse{Header: q.header, PausedUntil: pausedUntil(q.Info())}
 		var after hawser.AgentID
 		for more := true; more; {
@@ -68,8 +73,7 @@ func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention
 				return nil, err
 			}
 			var items []history.Prunable
-			var err error
-			items, after, more, err = q.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, 0, q.Info().Time)
+			items, after, more, err = q.PruneDryRun(policy.Namespace, policy.Prefix, policy.Rules, after, 0, now)
 			if err != nil {
 				return nil, err
 			}
@@ -81,6 +85,15 @@ func (s *Service) tryRetention(ctx context.Context, policy *history.SetRetention
 		}
 		return resp, nil
 	})
+}
+
+// presentTime returns the time by which the leader's retention measures ages. The caller must have
+// made a linearizable read, so that a new leader's clock has started.
+func (b *Backend) presentTime(ctx context.Context) (time.Time, error) {
+	if b.Leader().ID == b.Self {
+		return b.Now(), nil
+	}
+	return b.LeaderTime(ctx)
 }
 
 // Retention implements hawserv1.StateServer.

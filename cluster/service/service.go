@@ -71,6 +71,10 @@ type Backend struct {
 	Leader func() wire.Leader
 	// Now returns the node's view of the cluster time. It may lag on a follower.
 	Now func() time.Time
+	// LeaderTime asks the leader for the cluster time.
+	LeaderTime func(context.Context) (time.Time, error)
+	// BackupLocation describes the node's location for scheduled backups. The Service adds the header.
+	BackupLocation func(context.Context) (*hawserv1.BackupLocationResponse, error)
 	// Term returns the Raft term, for diagnosis.
 	Term func() uint64
 	// Conn returns a connection to a node's peer port.

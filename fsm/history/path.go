@@ -31,6 +31,24 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	if err != nil {
 		return hawser.Version{}, Path{}, err
 	}
+	return v.pathOf(id, a, number)
+}
+
+// DeletedPath is like [View.Path] for the newest version of the most recently deleted agent with the
+// name that [Undelete] can restore.
+func (v *View) DeletedPath(id hawser.AgentID) (hawser.Version, Path, error) {
+	g, err := Of(v.Tx()).trash(id)
+	if err != nil {
+		return hawser.Version{}, Path{}, err
+	}
+	if g == nil {
+		return hawser.Version{}, Path{}, table.NotFound("agent", id, "no deleted agent with this name can be recovered")
+	}
+	return v.pathOf(id, g.agents[len(g.agents)-1], 0)
+}
+
+// pathOf is like Path for an agent whose record was already read.
+func (v *View) pathOf(id hawser.AgentID, a table.AgentRecord, number uint64) (hawser.Version, Path, error) {
 	rec, err := v.versionOf(id, a, number)
 	if err != nil {
 		return hawser.Version{}, Path{}, err

@@ -141,3 +141,33 @@ func (v *View) Purged(id hawser.AgentID, at hawser.Revision) (bool, error) {
 	}
 	return rec.revision > uint64(at), nil
 }
+
+// IsVersionPurged reports whether a name was purged, and a version of it is permanently deleted.
+// Number 0 means the last version of a name that has no live agent.
+func (v *View) IsVersionPurged(id hawser.AgentID, number uint64) (bool, error) {
+	if isPurged, err := v.Purged(id, 0); err != nil || !isPurged {
+		return false, err
+	}
+	a, err := v.agentOrFloor(id)
+	if err != nil {
+		return false, err
+	}
+	g, err := Of(v.Tx()).trash(id)
+	switch {
+	case err != nil:
+		return false, err
+	case g != nil:
+		return number != 0 && number <= g.agents[0].Floor, nil
+	}
+	return a.Live == 0 || number != 0 && number <= a.Floor, nil
+}
+
+// IsStored reports whether a name has a live agent, or a deleted agent that [Undelete] can restore.
+func (v *View) IsStored(id hawser.AgentID) (bool, error) {
+	a, err := v.agentOrFloor(id)
+	if err != nil || a.Live != 0 {
+		return a.Live != 0, err
+	}
+	g, err := Of(v.Tx()).trash(id)
+	return g != nil, err
+}

@@ -2826,6 +2826,105 @@ func (x *SetLimitsResponse) GetHeader() *Header {
 	return nil
 }
 
+type BackupLocationRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupLocationRequest) Reset() {
+	*x = BackupLocationRequest{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupLocationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupLocationRequest) ProtoMessage() {}
+
+func (x *BackupLocationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupLocationRequest.ProtoReflect.Descriptor instead.
+func (*BackupLocationRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{37}
+}
+
+type BackupLocationResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The directory or bucket. Empty if the node schedules no backups.
+	Location string `protobuf:"bytes,2,opt,name=location,proto3" json:"location,omitempty"`
+	// The other clusters that have backups in the location, as the names of their files identify
+	// them. This cluster neither expires nor purges those backups.
+	OtherClusters []string `protobuf:"bytes,3,rep,name=other_clusters,json=otherClusters,proto3" json:"other_clusters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupLocationResponse) Reset() {
+	*x = BackupLocationResponse{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupLocationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupLocationResponse) ProtoMessage() {}
+
+func (x *BackupLocationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupLocationResponse.ProtoReflect.Descriptor instead.
+func (*BackupLocationResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *BackupLocationResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *BackupLocationResponse) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *BackupLocationResponse) GetOtherClusters() []string {
+	if x != nil {
+		return x.OtherClusters
+	}
+	return nil
+}
+
 var File_hawser_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_cluster_proto_rawDesc = "" +
@@ -3048,7 +3147,12 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12.\n" +
 	"\x06limits\x18\x03 \x01(\v2\x16.hawser.v1.LimitValuesR\x06limits\">\n" +
 	"\x11SetLimitsResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*>\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x17\n" +
+	"\x15BackupLocationRequest\"\x86\x01\n" +
+	"\x16BackupLocationResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x1a\n" +
+	"\blocation\x18\x02 \x01(\tR\blocation\x12%\n" +
+	"\x0eother_clusters\x18\x03 \x03(\tR\rotherClusters*>\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -3059,7 +3163,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x0eLIVENESS_ALIVE\x10\x01\x12\x14\n" +
 	"\x10LIVENESS_SUSPECT\x10\x02\x12\x11\n" +
 	"\rLIVENESS_DEAD\x10\x03\x12\x11\n" +
-	"\rLIVENESS_LEFT\x10\x042\xdb\a\n" +
+	"\rLIVENESS_LEFT\x10\x042\xb2\b\n" +
 	"\aCluster\x12=\n" +
 	"\x06Status\x12\x18.hawser.v1.StatusRequest\x1a\x19.hawser.v1.StatusResponse\x12@\n" +
 	"\aMembers\x12\x19.hawser.v1.MembersRequest\x1a\x1a.hawser.v1.MembersResponse\x12@\n" +
@@ -3072,7 +3176,8 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x05Audit\x12\x17.hawser.v1.AuditRequest\x1a\x18.hawser.v1.AuditResponse\x12C\n" +
 	"\bSetAudit\x12\x1a.hawser.v1.SetAuditRequest\x1a\x1b.hawser.v1.SetAuditResponse\x12@\n" +
 	"\aHistory\x12\x19.hawser.v1.HistoryRequest\x1a\x1a.hawser.v1.HistoryResponse\x12:\n" +
-	"\x05Trend\x12\x17.hawser.v1.TrendRequest\x1a\x18.hawser.v1.TrendResponse\x12=\n" +
+	"\x05Trend\x12\x17.hawser.v1.TrendRequest\x1a\x18.hawser.v1.TrendResponse\x12U\n" +
+	"\x0eBackupLocation\x12 .hawser.v1.BackupLocationRequest\x1a!.hawser.v1.BackupLocationResponse\x12=\n" +
 	"\x06Limits\x12\x18.hawser.v1.LimitsRequest\x1a\x19.hawser.v1.LimitsResponse\x12F\n" +
 	"\tSetLimits\x12\x1b.hawser.v1.SetLimitsRequest\x1a\x1c.hawser.v1.SetLimitsResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
@@ -3089,7 +3194,7 @@ func file_hawser_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_hawser_v1_cluster_proto_goTypes = []any{
 	(Role)(0),                          // 0: hawser.v1.Role
 	(Liveness)(0),                      // 1: hawser.v1.Liveness
@@ -3130,103 +3235,108 @@ var file_hawser_v1_cluster_proto_goTypes = []any{
 	(*LimitsResponse)(nil),             // 36: hawser.v1.LimitsResponse
 	(*SetLimitsRequest)(nil),           // 37: hawser.v1.SetLimitsRequest
 	(*SetLimitsResponse)(nil),          // 38: hawser.v1.SetLimitsResponse
-	(*Header)(nil),                     // 39: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil),      // 40: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 41: google.protobuf.Duration
-	(*RequestID)(nil),                  // 42: hawser.v1.RequestID
-	(*ReadOptions)(nil),                // 43: hawser.v1.ReadOptions
-	(*Agent)(nil),                      // 44: hawser.v1.Agent
+	(*BackupLocationRequest)(nil),      // 39: hawser.v1.BackupLocationRequest
+	(*BackupLocationResponse)(nil),     // 40: hawser.v1.BackupLocationResponse
+	(*Header)(nil),                     // 41: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),      // 42: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 43: google.protobuf.Duration
+	(*RequestID)(nil),                  // 44: hawser.v1.RequestID
+	(*ReadOptions)(nil),                // 45: hawser.v1.ReadOptions
+	(*Agent)(nil),                      // 46: hawser.v1.Agent
 }
 var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: hawser.v1.Member.role:type_name -> hawser.v1.Role
 	1,  // 1: hawser.v1.Member.liveness:type_name -> hawser.v1.Liveness
-	39, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
+	41, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
 	2,  // 3: hawser.v1.StatusResponse.self:type_name -> hawser.v1.Member
 	2,  // 4: hawser.v1.StatusResponse.members:type_name -> hawser.v1.Member
-	40, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
+	42, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
 	5,  // 6: hawser.v1.StatusResponse.conditions:type_name -> hawser.v1.Condition
-	41, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
-	41, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
-	41, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
-	41, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
-	41, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
-	40, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
-	40, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	39, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	43, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
+	43, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
+	43, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
+	43, // 10: hawser.v1.StatusResponse.backup_incremental_every:type_name -> google.protobuf.Duration
+	43, // 11: hawser.v1.StatusResponse.backup_lag:type_name -> google.protobuf.Duration
+	42, // 12: hawser.v1.StatusResponse.retention_paused_until:type_name -> google.protobuf.Timestamp
+	42, // 13: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	41, // 14: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
 	2,  // 15: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	42, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	39, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	42, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	39, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	42, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	39, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	39, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
-	39, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
-	41, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
+	44, // 16: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	41, // 17: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	44, // 18: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	41, // 19: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	44, // 20: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	41, // 21: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	41, // 22: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	41, // 23: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
+	43, // 24: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
 	18, // 25: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
-	41, // 26: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
-	39, // 27: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
-	39, // 28: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	43, // 29: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	40, // 30: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	40, // 31: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	39, // 32: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	43, // 26: hawser.v1.AdvanceClockRequest.by:type_name -> google.protobuf.Duration
+	41, // 27: hawser.v1.AdvanceClockResponse.header:type_name -> hawser.v1.Header
+	41, // 28: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	45, // 29: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 30: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 31: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 32: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
 	25, // 33: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
 	27, // 34: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	40, // 35: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	42, // 35: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
 	26, // 36: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	41, // 37: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	43, // 37: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
 	27, // 38: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	39, // 39: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	43, // 40: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	40, // 41: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	40, // 42: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	39, // 43: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	41, // 39: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	45, // 40: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	42, // 41: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	42, // 42: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	41, // 43: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
 	32, // 44: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	40, // 45: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	44, // 46: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	40, // 47: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	40, // 48: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	42, // 45: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	46, // 46: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	42, // 47: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	42, // 48: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
 	33, // 49: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
 	33, // 50: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	43, // 51: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	39, // 52: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	45, // 51: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	41, // 52: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
 	34, // 53: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
 	33, // 54: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	39, // 55: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	3,  // 56: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 57: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 58: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 59: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 60: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 61: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	21, // 62: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	19, // 63: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
-	23, // 64: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	28, // 65: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	30, // 66: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	16, // 67: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
-	35, // 68: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	37, // 69: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 70: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 71: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 72: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 73: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 74: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 75: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	22, // 76: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	20, // 77: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
-	24, // 78: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	29, // 79: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	31, // 80: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	17, // 81: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
-	36, // 82: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	38, // 83: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	70, // [70:84] is the sub-list for method output_type
-	56, // [56:70] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	41, // 55: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	41, // 56: hawser.v1.BackupLocationResponse.header:type_name -> hawser.v1.Header
+	3,  // 57: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 58: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 59: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 60: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 61: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 62: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	21, // 63: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	19, // 64: hawser.v1.Cluster.AdvanceClock:input_type -> hawser.v1.AdvanceClockRequest
+	23, // 65: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	28, // 66: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	30, // 67: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 68: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	39, // 69: hawser.v1.Cluster.BackupLocation:input_type -> hawser.v1.BackupLocationRequest
+	35, // 70: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	37, // 71: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 72: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 73: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 74: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 75: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 76: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 77: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	22, // 78: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	20, // 79: hawser.v1.Cluster.AdvanceClock:output_type -> hawser.v1.AdvanceClockResponse
+	24, // 80: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	29, // 81: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	31, // 82: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 83: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	40, // 84: hawser.v1.Cluster.BackupLocation:output_type -> hawser.v1.BackupLocationResponse
+	36, // 85: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	38, // 86: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	72, // [72:87] is the sub-list for method output_type
+	57, // [57:72] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }
@@ -3243,7 +3353,7 @@ func file_hawser_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_cluster_proto_rawDesc), len(file_hawser_v1_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,6 +34,7 @@ const (
 	Cluster_SetAudit_FullMethodName           = "/hawser.v1.Cluster/SetAudit"
 	Cluster_History_FullMethodName            = "/hawser.v1.Cluster/History"
 	Cluster_Trend_FullMethodName              = "/hawser.v1.Cluster/Trend"
+	Cluster_BackupLocation_FullMethodName     = "/hawser.v1.Cluster/BackupLocation"
 	Cluster_Limits_FullMethodName             = "/hawser.v1.Cluster/Limits"
 	Cluster_SetLimits_FullMethodName          = "/hawser.v1.Cluster/SetLimits"
 )
@@ -74,6 +75,8 @@ type ClusterClient interface {
 	// Trend returns the saves, their latency and the disk usage over the last day. The responding
 	// node queries the other nodes.
 	Trend(ctx context.Context, in *TrendRequest, opts ...grpc.CallOption) (*TrendResponse, error)
+	// BackupLocation describes the responding node's location for scheduled backups.
+	BackupLocation(ctx context.Context, in *BackupLocationRequest, opts ...grpc.CallOption) (*BackupLocationResponse, error)
 	// Limits lists the limits and the usage of identities and namespaces.
 	Limits(ctx context.Context, in *LimitsRequest, opts ...grpc.CallOption) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
@@ -208,6 +211,16 @@ func (c *clusterClient) Trend(ctx context.Context, in *TrendRequest, opts ...grp
 	return out, nil
 }
 
+func (c *clusterClient) BackupLocation(ctx context.Context, in *BackupLocationRequest, opts ...grpc.CallOption) (*BackupLocationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BackupLocationResponse)
+	err := c.cc.Invoke(ctx, Cluster_BackupLocation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterClient) Limits(ctx context.Context, in *LimitsRequest, opts ...grpc.CallOption) (*LimitsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LimitsResponse)
@@ -264,6 +277,8 @@ type ClusterServer interface {
 	// Trend returns the saves, their latency and the disk usage over the last day. The responding
 	// node queries the other nodes.
 	Trend(context.Context, *TrendRequest) (*TrendResponse, error)
+	// BackupLocation describes the responding node's location for scheduled backups.
+	BackupLocation(context.Context, *BackupLocationRequest) (*BackupLocationResponse, error)
 	// Limits lists the limits and the usage of identities and namespaces.
 	Limits(context.Context, *LimitsRequest) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
@@ -313,6 +328,9 @@ func (UnimplementedClusterServer) History(context.Context, *HistoryRequest) (*Hi
 }
 func (UnimplementedClusterServer) Trend(context.Context, *TrendRequest) (*TrendResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Trend not implemented")
+}
+func (UnimplementedClusterServer) BackupLocation(context.Context, *BackupLocationRequest) (*BackupLocationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method BackupLocation not implemented")
 }
 func (UnimplementedClusterServer) Limits(context.Context, *LimitsRequest) (*LimitsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Limits not implemented")
@@ -557,6 +575,24 @@ func _Cluster_Trend_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cluster_BackupLocation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BackupLocationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).BackupLocation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_BackupLocation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).BackupLocation(ctx, req.(*BackupLocationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Cluster_Limits_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LimitsRequest)
 	if err := dec(in); err != nil {
@@ -647,6 +683,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Trend",
 			Handler:    _Cluster_Trend_Handler,
+		},
+		{
+			MethodName: "BackupLocation",
+			Handler:    _Cluster_BackupLocation_Handler,
 		},
 		{
 			MethodName: "Limits",

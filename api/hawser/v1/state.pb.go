@@ -1019,7 +1019,10 @@ type RestoreRequest struct {
 	// When restoring the head, also return the inbox as of the same revision.
 	Messages bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
 	// Also return the agent's open effects, and the effects that finished after the restored version.
-	Effects       bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
+	Effects bool `protobuf:"varint,5,opt,name=effects,proto3" json:"effects,omitempty"`
+	// Return the newest version of the most recently deleted agent with this name that Undelete can
+	// restore. It needs the role write, and ignores version. Nodes before 0.5.0 ignore the field.
+	Deleted       bool `protobuf:"varint,11,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1092,6 +1095,13 @@ func (x *RestoreRequest) GetMessages() bool {
 func (x *RestoreRequest) GetEffects() bool {
 	if x != nil {
 		return x.Effects
+	}
+	return false
+}
+
+func (x *RestoreRequest) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
 	}
 	return false
 }
@@ -4272,14 +4282,15 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\fmin_revision\x18\x02 \x01(\x04R\vminRevision\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\"\xdf\x01\n" +
+	"generation\"\xf9\x01\n" +
 	"\x0eRestoreRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
 	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12#\n" +
 	"\x04base\x18\x04 \x01(\v2\x0f.hawser.v1.BaseR\x04base\x12\x1a\n" +
 	"\bmessages\x18\x06 \x01(\bR\bmessages\x12\x18\n" +
-	"\aeffects\x18\x05 \x01(\bR\aeffectsJ\x04\b\a\x10\v\"\x8a\x03\n" +
+	"\aeffects\x18\x05 \x01(\bR\aeffects\x12\x18\n" +
+	"\adeleted\x18\v \x01(\bR\adeletedJ\x04\b\a\x10\v\"\x8a\x03\n" +
 	"\x0fRestoreResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.hawser.v1.VersionR\aversion\x12.\n" +
