@@ -226,7 +226,7 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 			deletes = append(deletes, client.Purge())
 		}
 		cond := thread.Condition{Expect: expect, Fence: uint64(in.Fence)}
-		return thread.Delete(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
+		return thread.DeleteForAdapter(ctx, in.client, in.Name, cond, in.Purge, func() error { return a.Delete(ctx, deletes...) })
 	})
 	return &removeAnswer{seenBy(a)}, err
 }

@@ -64,6 +64,7 @@ var routes = []route{
 	on("GET", "/v1/groups", "Agents", http.StatusOK, "Summarize agents, grouped by the next segment of their names", (*Server).groups, hawser.CodeWrongGeneration),
 	on("GET", "/v1/namespaces", "Namespaces", http.StatusOK, "List the namespaces that have agents", (*Server).namespaces, hawser.CodeWrongGeneration),
 	on("GET", "/v1/agents/{name...}", "Show", http.StatusOK, "Show an agent and its newest version", (*Server).show, hawser.CodeNotFound),
+	on("GET", "/v1/threads/{name...}", "Agents", http.StatusOK, "List the agents that store one conversation together with this agent", (*Server).showThread),
 	on("DELETE", "/v1/agents/{name...}", "Delete", http.StatusNoContent, "Delete the agent; same as DELETE on its state", (*Server).remove, append(writes, hawser.CodeNotFound)...),
 
 	on("POST", "/v1/rollback/{name...}", "Rollback", http.StatusCreated, "Roll back to an earlier version", (*Server).rollback, slices.Concat(writes, gone)...),

@@ -6,152 +6,216 @@ package thread
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
-// Delete deletes the subgraphs of a thread, and then calls remove. With purge, it also purges the
-// subgraphs in the trash. Without purge, it undeletes the subgraphs if a step is rejected.
+const (
+	// maxPasses is the max number of times that a delete lists and removes the parts of a thread.
+	maxPasses = 8
+	// concurrency is the number of agents that an operation reads or changes at once.
+	concurrency = 16
+)
+
+// Delete deletes or purges an agent by calling remove. If the agent's name means a whole thread (see
+// [layout.Thread.IsNamedBy]), Delete includes all agents of the thread, and its error names the agents
+// that remain. For a LangGraph thread without the server, it includes the subgraphs.
 func Delete(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
+	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) {
+		return DeleteWhole(ctx, c, name, cond, purge, remove)
+	}
+	return deleteCheckpoints(ctx, c, name, cond, purge, remove)
+}
+
+// DeleteForAdapter is like [Delete] for a request that may come from the thread's own program. Without
+// purge, only the server's record means a whole thread. The server deletes the checkpoints of a thread
+// that continues to exist, and the other programs delete each of their agents.
+func DeleteForAdapter(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
+	if purge || strings.HasPrefix(name, layout.Threads+"/") {
+		return Delete(ctx, c, name, cond, purge, remove)
+	}
+	return deleteCheckpoints(ctx, c, name, cond, purge, remove)
+}
+
+// DeleteWhole is like [Delete], but each agent of a [layout.Thread] means the whole thread.
+func DeleteWhole(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
+	t, ok, err := resolve(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	if !ok {
+		return deleteCheckpoints(ctx, c, name, cond, purge, remove)
+	}
 	info, err := show(ctx, c.Agent(name))
 	if err != nil {
 		return err
 	}
-	var undo []func() error
-	if purge && info.Version == nil && cond.Expect == nil {
-		head, err := undeleteForPurge(ctx, c, name)
-		if err != nil {
-			return err
-		}
-		if head.Number != 0 {
-			undo = append(undo, func() error { return deleteAgain(ctx, c, head) })
-			if info, err = show(ctx, c.Agent(name)); err != nil {
-				return abort(err, undo)
-			}
-		}
-	}
-	return abort(deleteWithSubgraphs(ctx, c, info, cond, purge, remove), undo)
-}
-
-// deleteWithSubgraphs implements [Delete] for the agent that info describes.
-func deleteWithSubgraphs(ctx context.Context, c *client.Client, info hawser.Agent, cond Condition, purge bool, remove func() error) error {
 	cond.Force = true // a delete without a fence ends any claim
-	if !isThread(info) || !cond.isMetBy(info) {
+	isRejected := info.Version != nil && !cond.isMetBy(info)
+	needsAgent := cond.Fence != 0 || cond.Expect != nil && !purge
+	if isRejected || info.Version == nil && needsAgent {
 		return remove()
 	}
-	heads, err := Subgraphs(ctx, c, info.ID.Name)
-	if err != nil {
+	d := deletion{c: c, thread: t, name: name, cond: cond, remove: remove, scope: scope(purge)}
+	members, err := membersOf(ctx, c, t, d.scope)
+	switch {
+	case err != nil:
 		return err
+	case purge:
+		return d.purge(ctx)
+	case !slices.ContainsFunc(members, d.isPart) && (name == t.Root() || len(members) == 0):
+		return remove()
 	}
-	var names []string
-	for _, head := range heads {
-		names = append(names, head.Agent.Name)
-	}
-	var options []client.DeleteOption
-	if purge {
-		_, trashed, err := inTrash(ctx, c, info.ID.Name)
-		if err != nil {
+	return d.delete(ctx)
+}
+
+// deletion is a delete or a purge of a thread. remove applies it to the agent with the name.
+type deletion struct {
+	c      *client.Client
+	thread layout.Thread
+	name   string
+	cond   Condition
+	remove func() error
+	scope  scope
+}
+
+// delete moves a thread to the trash.
+func (d deletion) delete(ctx context.Context) error {
+	var undo []func() error
+	if root := d.c.Agent(d.thread.Root()); d.name != d.thread.Root() {
+		if err := root.Delete(ctx); err == nil {
+			undo = append(undo, func() error { _, err := root.Undelete(ctx); return err })
+		} else if !errors.Is(err, hawser.ErrNotFound) {
 			return err
 		}
-		for _, d := range trashed {
-			if !d.Recreated {
-				names = append(names, d.ID.Name)
-			}
+	}
+	if err := d.remove(); err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return abort(err, undo)
+	}
+	return d.removeParts(ctx)
+}
+
+// purge removes a thread permanently. The named agent outlives the other parts, so that a repeated
+// purge finds the thread by that agent's tags.
+func (d deletion) purge(ctx context.Context) error {
+	root, isRoot := d.c.Agent(d.thread.Root()), d.name == d.thread.Root()
+	var options []client.DeleteOption
+	if isRoot && d.cond.Expect != nil {
+		options = append(options, client.ExpectVersion(*d.cond.Expect))
+	}
+	if !isRoot || d.cond.Fence == 0 { // the owner of a root is the thread's writer, and needs its claim for remove
+		if err := root.Delete(ctx, options...); err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			return err
 		}
+	}
+	if err := d.removeParts(ctx); err != nil {
+		return err
+	}
+	if err := d.remove(); err != nil || isRoot {
+		return err
+	}
+	if err := d.removeParts(ctx); err != nil { // the owner of the named agent could write until now
+		return err
+	}
+	return d.c.Agent(d.thread.Root()).Delete(ctx, client.Purge(), client.ExpectVersion(0))
+}
+
+// isPart reports whether removeParts removes m. A plain delete leaves the timers, which the server
+// may be handling, and which it removes when they are due.
+func (d deletion) isPart(m Member) bool {
+	isTimer := strings.HasPrefix(m.Name, layout.Timers+"/")
+	return m.Name != d.thread.Root() && m.Name != d.name && (d.scope == withTrash || !isTimer)
+}
+
+// removeParts removes the parts of the thread until none is left, because a run may still create parts.
+func (d deletion) removeParts(ctx context.Context) error {
+	if err := d.endClaims(ctx); err != nil {
+		return fmt.Errorf("stop the run of thread %s: %w", d.thread.Root(), err)
+	}
+	var failure error
+	for pass := 0; ; pass++ {
+		members, err := membersOf(ctx, d.c, d.thread, d.scope)
+		if err != nil {
+			return errors.Join(failure, err)
+		}
+		isRecreated := len(members) > 0 && members[0].Name == d.thread.Root() && members[0].Live != nil && d.cond.Fence == 0
+		parts := Names(slices.DeleteFunc(members, func(m Member) bool { return !d.isPart(m) }))
+		switch {
+		case len(parts) == 0:
+			return nil
+		case failure != nil:
+			return fmt.Errorf("thread %s still has the agents %s: %w", d.thread.Root(), List(parts), failure)
+		case isRecreated || pass == maxPasses:
+			return hawser.Errorf(hawser.CodeRefused, "delete", d.thread.Root(), "a program is still writing the thread, which has the agents %s; stop the program, and repeat the operation", List(parts))
+		}
+		failure = each(ctx, parts, d.removePart)
+	}
+}
+
+func (d deletion) removePart(ctx context.Context, name string) error {
+	var options []client.DeleteOption
+	if d.scope == withTrash {
 		options = append(options, client.Purge())
 	}
-	var undo []func() error
-	for _, subgraph := range names {
-		if err := c.Agent(subgraph).Delete(ctx, options...); err != nil && !errors.Is(err, hawser.ErrNotFound) {
-			return abort(subgraphError(subgraph, err), undo)
-		}
-		if !purge {
-			undo = append(undo, func() error {
-				_, err := c.Agent(subgraph).Undelete(ctx)
-				return err
-			})
-		}
+	if err := d.c.Agent(name).Delete(ctx, options...); !errors.Is(err, hawser.ErrNotFound) {
+		return err
 	}
-	return abortUnlessDone(ctx, c.Agent(info.ID.Name), remove(), undo, func(head *hawser.Version) bool { return head == nil })
+	return nil
 }
 
-// undeleteForPurge undeletes an agent if the trash also has agents directly below it, and returns its
-// newest version or zero. The trash does not list content types, so this is the only way to recognize
-// a deleted thread.
-func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
-	a := c.Agent(name)
-	self, below, err := inTrash(ctx, c, a.ID().Name)
-	if err != nil || self.ID.IsZero() || len(below) == 0 {
-		return hawser.Version{}, err
-	}
-	return a.Undelete(ctx)
-}
-
-// deleteAgain returns an undeleted agent to the trash, unless its newest version is no longer head.
-func deleteAgain(ctx context.Context, c *client.Client, head hawser.Version) error {
-	err := c.Agent(head.Agent.Name).Delete(ctx, client.ExpectVersion(head.Number))
-	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrNotFound) {
+// endClaims stops a run of the server that owns an agent without a version, as before the thread's first
+// checkpoint. No listing shows such an agent or its stream, and a delete does not end its claim.
+func (d deletion) endClaims(ctx context.Context) error {
+	if d.thread.Kind != layout.Server {
 		return nil
 	}
-	return err
+	for _, name := range []string{d.thread.Work(), d.thread.Checkpoints()} {
+		if err := d.endClaim(ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// Undelete undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted after
-// the thread's last save. If a new thread has the name, the subgraphs regain their history without
-// changing the new thread's state.
-func Undelete(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
-	self, below, err := inTrash(ctx, c, a.ID().Name)
-	if err != nil {
-		return hawser.Version{}, err
+func (d deletion) endClaim(ctx context.Context, name string) error {
+	a := d.c.Agent(name)
+	if info, err := show(ctx, a); err != nil || info.Version != nil {
+		return err
 	}
-	head, err := a.Undelete(ctx)
-	if err != nil || head.ContentType != ContentType {
-		return head, err
+	holding, err := a.Owner(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
 	}
-	for _, d := range below {
-		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
-			continue
-		}
-		v, err := c.Agent(d.ID.Name).Undelete(ctx)
-		switch {
-		case err != nil || d.Recreated:
-		case v.ContentType != ContentType: // the agent is not a subgraph after all; the trash listing has no content type, so this shows only after the undelete
-			err = deleteAgain(ctx, c, v)
-		case self.Recreated:
-			_, err = Empty(ctx, c, v)
-		}
-		if err != nil {
-			return hawser.Version{}, subgraphError(d.ID.Name, err)
-		}
+	isCaller := name == d.name && d.cond.Fence != 0
+	if isCaller || !slices.ContainsFunc(holding.Holders, func(h hawser.Holder) bool { return !h.Ending }) {
+		return nil
 	}
-	return head, nil
+	err = a.Unclaim(ctx, "the thread was deleted")
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) && !errors.Is(err, hawser.ErrFenced) {
+		return err
+	}
+	if name == d.name {
+		return nil
+	}
+	return d.removePart(ctx, name)
 }
 
-// inTrash looks up a deleted agent in the trash. self is the agent's entry, or zero if it has none.
-// below lists the deleted agents whose names extend the agent's name by one segment. inTrash
-// returns no entries if the node or the caller's role does not allow listing the trash.
-func inTrash(ctx context.Context, c *client.Client, name string) (self hawser.DeletedAgent, below []hawser.DeletedAgent, err error) {
-	if name == "" { // the name is invalid, which the operation itself reports
-		return self, nil, nil
+// each calls do for all items concurrently, and returns the first error. An error cancels no other call.
+func each[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
+	var group errgroup.Group
+	group.SetLimit(concurrency)
+	for i := 0; i < len(items) && ctx.Err() == nil; i++ {
+		group.Go(func() error { return do(ctx, items[i]) })
 	}
-	prefixes := []string{name}
-	if Prefix(name) != name+"/" {
-		prefixes = append(prefixes, Prefix(name))
+	if err := group.Wait(); err != nil {
+		return err
 	}
-	for _, prefix := range prefixes {
-		for d, err := range c.DeletedAgents(ctx, prefix) {
-			switch {
-			case errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrPermissionDenied):
-				return hawser.DeletedAgent{}, nil, nil
-			case err != nil:
-				return hawser.DeletedAgent{}, nil, err
-			case d.ID.Name == name:
-				self = d
-			case IsSubgraph(name, d.ID.Name):
-				below = append(below, d)
-			}
-		}
-	}
-	return self, below, nil
+	return ctx.Err()
 }

@@ -1,14 +1,17 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package thread applies rollbacks, forks, deletes and undeletes to a LangGraph thread together
-// with its subgraphs. The HTTP gateway and the command line both use it.
+// Package thread applies operations to a conversation that is stored in several agents. The HTTP
+// gateway and the command line both use it. Package layout defines the agents of a thread by their
+// names, and [Members] lists them. Each operation takes the operation on the named agent as an
+// argument, and only calls that operation for an agent that names no thread.
 //
-// A thread is an agent with the content type [ContentType]. Its subgraphs are the agents of that
-// type one segment below it. Each function takes the operation on the thread's own agent as an
-// argument, and only calls that operation for any other agent.
+// An operation consists of several commands, and can be repeated after an interruption:
 //
-// An operation consists of several commands. A rollback, a fork and a delete change the thread's
-// own agent last. An interrupted operation can therefore be repeated, and the subgraph versions
-// that belong to a version of the thread are never newer than that version.
+//   - A rollback, a fork and a delete of checkpoints change the subgraphs first. The subgraph versions
+//     that belong to a version of the thread are thus never newer than that version.
+//   - A delete of a [layout.Thread] first moves the root to the trash, so that the thread's program
+//     creates no further agents. A purge removes the root last, because the root's tags and metadata
+//     link the thread to a person.
+//   - An undelete restores the root after the parts.
 package thread

@@ -13,11 +13,34 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // Rollback returns the subgraphs of a thread to their state at the time of the thread's version
-// number, and then calls rollback. If a step is rejected, Rollback restores the subgraphs.
+// number, and then calls rollback. If a step is rejected, Rollback restores the subgraphs. A record of
+// the server also regains the tags of that version. The other agents of the server's thread stay unchanged.
 func Rollback(ctx context.Context, c *client.Client, name string, number uint64, cond Condition, rollback func() error) error {
+	if err := rollbackCheckpoints(ctx, c, name, number, cond, rollback); err != nil || cond.Fence != 0 {
+		return err
+	}
+	if layout.HasDerivedTags(name) {
+		if err := restoreTags(ctx, c.Agent(name), number); err != nil {
+			return fmt.Errorf("%s was rolled back, but has kept its tags; repeat the rollback: %w", name, err)
+		}
+	}
+	if t, ok := layout.Of(name); ok && t.IsNamedBy(name) {
+		Wake(ctx, c, name)
+	}
+	return nil
+}
+
+// IsRolledBackWith reports whether a [Rollback] of the named agent of m's thread includes m.
+func (m Member) IsRolledBackWith(name string) bool {
+	return m.Name == name || m.Live != nil && isThread(*m.Live) && layout.IsSubgraph(name, m.Name)
+}
+
+// rollbackCheckpoints implements [Rollback] for a thread and its subgraphs.
+func rollbackCheckpoints(ctx context.Context, c *client.Client, name string, number uint64, cond Condition, rollback func() error) error {
 	info, err := show(ctx, c.Agent(name))
 	if err != nil {
 		return err
@@ -89,7 +112,7 @@ func Fork(ctx context.Context, c *client.Client, source string, number uint64, t
 		if s.then.Number == 0 || IsEmpty(s.then) {
 			continue
 		}
-		name := Prefix(target) + strings.TrimPrefix(s.head.Agent.Name, Prefix(info.ID.Name))
+		name := layout.SubgraphPrefix(target) + strings.TrimPrefix(s.head.Agent.Name, layout.SubgraphPrefix(info.ID.Name))
 		v, err := c.Agent(s.head.Agent.Name).Fork(ctx, name, client.AtVersion(s.then.Number))
 		if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok && conflict.Head.SHA256 == s.then.SHA256 {
 			continue // an earlier, interrupted attempt of this fork has already copied the subgraph

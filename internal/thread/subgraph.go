@@ -6,14 +6,14 @@ package thread
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 // ContentType is the content type of the versions of a thread or a subgraph.
-const ContentType = "application/vnd.langgraph.checkpoint"
+const ContentType = layout.CheckpointType
 
 const (
 	// emptiedLabel marks a version that hides all earlier checkpoints of a subgraph.
@@ -23,28 +23,13 @@ const (
 	emptyState = `{"format":1,"thread":"","ns":"","id":"","parent":"","labels":{},"newest":"","last":"","parts":[]}` + "\n"
 )
 
-// Prefix returns the name prefix of a thread's subgraphs, with a trailing slash. The savers encode
-// a trailing space only at the end of a whole name.
-func Prefix(name string) string {
-	if stem, ok := strings.CutSuffix(name, "%20"); ok {
-		return stem + " /"
-	}
-	return name + "/"
-}
-
-// IsSubgraph reports whether name is exactly one segment below the thread.
-func IsSubgraph(thread, name string) bool {
-	rest, ok := strings.CutPrefix(name, Prefix(thread))
-	return ok && !strings.Contains(rest, "/")
-}
-
 // Subgraphs returns the newest version of each subgraph of a thread.
 func Subgraphs(ctx context.Context, c *client.Client, thread string) (heads []hawser.Version, err error) {
-	for a, err := range c.Agents(ctx, Prefix(thread)) {
+	for a, err := range c.Agents(ctx, layout.SubgraphPrefix(thread)) {
 		if err != nil {
 			return nil, err
 		}
-		if isThread(a) && IsSubgraph(thread, a.ID.Name) {
+		if isThread(a) && layout.IsSubgraph(thread, a.ID.Name) {
 			heads = append(heads, *a.Version)
 		}
 	}
@@ -67,10 +52,15 @@ func isThread(a hawser.Agent) bool { return a.Version != nil && a.Version.Conten
 // caller may not read, so that the operation itself reports the error.
 func show(ctx context.Context, a *client.Agent) (hawser.Agent, error) {
 	info, err := a.Show(ctx)
-	if errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrPermissionDenied) || errors.Is(err, hawser.ErrInvalid) {
+	if isHidden(err) {
 		return hawser.Agent{}, nil
 	}
 	return info, err
+}
+
+// isHidden reports whether a read has failed because the caller can see no agent with the name.
+func isHidden(err error) bool {
+	return errors.Is(err, hawser.ErrNotFound) || errors.Is(err, hawser.ErrPermissionDenied) || errors.Is(err, hawser.ErrInvalid)
 }
 
 // Condition holds the preconditions of an operation on the agent that stores a LangGraph thread, so

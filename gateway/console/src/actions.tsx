@@ -10,6 +10,7 @@ import { Commands, Failure, Name } from "./components";
 import { command, count, targetArgs } from "./format";
 import { useLoad } from "./hooks";
 import { change, go, href, type Place } from "./route";
+import { RestOfThreads } from "./thread-parts";
 
 interface Props {
   place: Place;
@@ -60,6 +61,7 @@ export function Actions({ place, version, head, next, claim }: Props) {
             The agent gets a new version {next} with the state of version {number}. The history keeps the{" "}
             {count(later, "later version")}. Effects in external systems are not undone.
           </p>
+          <RestOfThreads namespace={namespace} agents={[name]} />
           {owner && (
             <p>
               <Name>{owner}</Name> owns the agent. Its claim ends, and the next owner continues from the new version.

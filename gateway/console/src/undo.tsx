@@ -11,6 +11,7 @@ import { AgentLink, Failure, Name } from "./components";
 import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
 import { useLoad } from "./hooks";
 import type { Place } from "./route";
+import { RestOfThreads } from "./thread-parts";
 import { versionAt } from "./versions";
 
 const maxAgents = 250; // the same limit as for a cut
@@ -79,6 +80,7 @@ export function Undo({ place, done }: { place: Place; done: () => void }) {
         {at > 0 && !steps && !planned.error && <p role="status">Searching for changes since that time.</p>}
         <Failure error={planned.error} />
         {steps && <Preview steps={steps} />}
+        {steps && <RestOfThreads namespace={namespace} agents={ready.map(({ agent }) => agent)} prefix={place.name} />}
       </Action>
       <p role="status">{status}</p>
       {newer.length > 0 && (

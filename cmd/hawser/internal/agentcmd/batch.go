@@ -58,7 +58,9 @@ func checkPrefixFlags(c *cli.Context, singleAgentFlags ...string) error {
 }
 
 // isBatch reports whether the flags select several agents.
-func isBatch(c *cli.Context) bool { return c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag) }
+func isBatch(c *cli.Context) bool {
+	return c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag) || c.Bool(flagOrphans)
+}
 
 // batch is a change to all agents that --prefix and --tag select.
 type batch struct {
@@ -67,6 +69,19 @@ type batch struct {
 	verb, done, warning string
 	items               []batchItem
 	change              func(context.Context, batchItem) error
+	// left describes what the change does not reach. review, if set, completes it after the change.
+	left   leftovers
+	review func(*leftovers) error
+	// isErasure makes the batch fail if left shows that a conversation may remain.
+	isErasure bool
+}
+
+// names returns the names of the items that are not skipped.
+func (b batch) names() (names []string) {
+	for _, item := range b.filter(false) {
+		names = append(names, item.Agent)
+	}
+	return names
 }
 
 // batchItem is one agent of a batch, and also its JSON form.
@@ -83,6 +98,10 @@ type batchItem struct {
 	deletedAt time.Time
 	// isDenied is true if the caller lacks the role to change the agent.
 	isDenied bool
+}
+
+func liveItem(a hawser.Agent) batchItem {
+	return batchItem{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
 }
 
 func deletedItem(d hawser.DeletedAgent) batchItem {
@@ -116,6 +135,10 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 	if err != nil {
 		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", cmdutil.Plural(changed, "agent"), b.verb, err)
 	}
+	if err == nil && b.review != nil {
+		err = b.review(&b.left)
+	}
+	b.left.print(env)
 	if err = errors.Join(err, printBatch(env, c, b, changed)); err != nil {
 		return changed, err
 	}
@@ -125,6 +148,9 @@ func executeBatch(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch
 			code = hawser.CodePermissionDenied // report the missing permission, because repeating the command would not help
 		}
 		return changed, &hawser.Error{Code: code, Op: b.verb, Key: prefixKey(c), Msg: "skipped " + cmdutil.Plural(len(left), "agent")}
+	}
+	if b.isErasure && !c.Bool(cmdutil.FlagDryRun) {
+		return changed, b.left.incomplete(prefixKey(c))
 	}
 	return changed, nil
 }
@@ -136,6 +162,9 @@ func prefixKey(c *cli.Context) string {
 // selection describes which agents the flags select.
 func selection(c *cli.Context) string {
 	text := "below " + cmdutil.Escape(prefixKey(c))
+	if c.Bool(flagOrphans) {
+		text = "of orphaned threads " + text
+	}
 	if c.IsSet(cmdutil.FlagTag) {
 		text = "tagged " + cmdutil.FormatTags(c.StringSlice(cmdutil.FlagTag)) + " " + text
 	}
@@ -180,6 +209,9 @@ func confirmBatch(env *cmdutil.Env, c *cli.Context, b batch) error {
 	if len(chosen) > cmdutil.MaxNamesShown {
 		cmdutil.Notef(env.Stderr, "   and %d more (--%s lists all)\n", len(chosen)-cmdutil.MaxNamesShown, cmdutil.FlagDryRun)
 	}
+	if rest := b.left.RestOfThreads; len(rest) > 0 {
+		b.warning = fmt.Sprintf("It leaves %s of the same threads. %s", cmdutil.Plural(len(rest), "agent"), b.warning)
+	}
 	return env.Confirm(fmt.Sprintf("This will %s %s.\n%s", b.verb, b.summary(c), b.warning))
 }
 
@@ -223,7 +255,8 @@ func printBatch(env *cmdutil.Env, c *cli.Context, b batch, changed int) error {
 			Tags      []string    `json:"tags,omitempty"`
 			DryRun    bool        `json:"dry_run"`
 			Agents    []batchItem `json:"agents"`
-		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.StringSlice(cmdutil.FlagTag), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...)})
+			leftovers
+		}{c.String(cmdutil.FlagNamespace), c.String(cmdutil.FlagPrefix), c.StringSlice(cmdutil.FlagTag), c.Bool(cmdutil.FlagDryRun), append([]batchItem{}, b.items...), b.left})
 	}
 	if c.Bool(cmdutil.FlagDryRun) {
 		t := cmdutil.NewTable("AGENT", "VERSIONS", "STORED", "DELETED", "LEFT OUT")

@@ -31,13 +31,15 @@ func DeleteCommand(env *cmdutil.Env) *cli.Command {
 		Description: `The command deletes the agent only if the head has not changed since the command
 started, or is the version in --expect-version. Version numbers are never reused: a new
 agent with the same name continues the numbering. "hawser agent undelete" can restore the
-agent for 7 days, unless the nodes need the disk space. A LangGraph thread is deleted with
-its subgraphs.
+agent for 7 days, unless the nodes need the disk space. A thread is deleted with all its
+agents: a LangGraph thread with its subgraphs, and a thread of the LangGraph server
+(server/threads/ID or langgraph/ID) also with its record, runs, events and crons.
 
 Older archives still contain the agent, and restoring such an archive restores the agent.
 With --purge the cluster also removes the agent from its own archives, and the command
 prints when that will happen. --purge also works on an agent that is already deleted. For
-your own copies of archives, use "hawser snapshot purge".
+your own copies of archives, use "hawser snapshot purge". A purge that reaches only a part
+of a thread names the other agents, and exits with code 4.
 
 With --prefix, the command lists the agents to delete and asks for confirmation. Unless you
 add --force, it skips agents that have an owner or were saved after being listed. It reports
@@ -45,7 +47,10 @@ the skipped agents and exits with code 4, or with 1 if you lack the role for any
 To resume after an interruption, repeat the command.
 
 --tag selects agents in the same way, alone or within --prefix. With --purge it also finds
-deleted agents. It always skips a name that an agent without the tag uses.
+deleted agents. It always skips a name that an agent without the tag uses. A tag KEY=VALUE
+also selects the LangGraph server's threads, crons and assistants with that metadata. A
+purge by tag names the data that it cannot attribute to a person, and exits with code 4 if
+that includes a thread of the server. --orphans selects such threads.
 
 Examples:
    hawser agent delete researcher-7
@@ -57,34 +62,57 @@ Examples:
 			&cli.BoolFlag{Name: flagPurge, Usage: "delete permanently, so that the agent cannot be undeleted"},
 			&cli.StringFlag{Name: cmdutil.FlagRequestID, Usage: "retry the delete that printed this request `ID`, with the same arguments"},
 			cmdutil.TagFlag("instead of AGENT, select the agents that have `TAG`"),
+			&cli.BoolFlag{Name: flagOrphans, Usage: "with --purge, instead of AGENT: select the LangGraph server's threads whose record no longer exists"},
 		}, prefixFlags("--prefix or --tag", "also delete agents that have an owner or were saved after being listed")...),
 		Action: func(c *cli.Context) error {
+			hasSelection := c.NArg() > 0 || c.IsSet(cmdutil.FlagPrefix) || c.IsSet(cmdutil.FlagTag)
+			if c.Bool(flagOrphans) && (hasSelection || !c.Bool(flagPurge)) {
+				return cmdutil.UsageErrorf("--%s needs --%s, and excludes AGENT, --%s and --%s", flagOrphans, flagPurge, cmdutil.FlagPrefix, cmdutil.FlagTag)
+			}
 			if err := checkPrefixFlags(c, cmdutil.FlagExpectVersion, cmdutil.FlagRequestID); err != nil {
 				return err
 			}
-			if isBatch(c) {
+			switch {
+			case c.Bool(flagOrphans):
+				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return purgeOrphans(env, c, conn, call) })
+			case isBatch(c):
 				return cmdutil.WithCalls(c, "", func(conn *client.Client, call cmdutil.Caller) error { return deleteBatch(env, c, conn, call) })
 			}
 			return cmdutil.WithClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				if !c.Bool(flagPurge) {
-					return deleteAgent(ctx, env, c, conn, agent)
+				if c.Bool(flagPurge) {
+					return purgeAgent(ctx, env, c, conn)
 				}
-				_, unknown := agent.Show(ctx)
-				if err := deleteAgent(ctx, env, c, conn, agent); err != nil {
-					return err
-				}
-				if errors.Is(unknown, hawser.ErrNotFound) {
-					cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
-				}
-				printArchiveNotice(ctx, env, conn)
-				return nil
+				return deleteAgent(ctx, env, c, conn, &leftovers{})
 			})
 		},
 	}
 }
 
-func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, agent *client.Agent) error {
+// purgeAgent purges AGENT, and reports what still contains its data.
+func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client) error {
+	agent := conn.Agent(c.Args().First())
+	_, unknown := agent.Show(ctx)
+	rest, err := restOfAgent(ctx, conn, agent.ID().Name)
+	if err != nil {
+		return err
+	}
+	left := leftovers{RestOfThreads: thread.Names(rest)}
+	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
+		return err
+	}
+	if errors.Is(unknown, hawser.ErrNotFound) {
+		cmdutil.Notef(env.Stderr, "hawser: %s was not found in the cluster; if the name is correct, only archives can still contain the agent\n", cmdutil.Escape(agent.ID().String()))
+	}
+	printArchiveNotice(ctx, env, conn)
+	warnAboutAgentsBelow(ctx, env, conn, agent.ID().Name)
+	left.print(env)
+	return left.incomplete(agent.ID().String())
+}
+
+// deleteAgent deletes or purges AGENT, and prints the result with left. After a purge, it adds the
+// backups of other clusters to left.
+func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *client.Client, left *leftovers) error {
+	agent := conn.Agent(c.Args().First())
 	options, expect, err := deleteOptions(c)
 	if err != nil {
 		return err
@@ -96,11 +124,15 @@ func deleteAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cl
 	if err := thread.Delete(ctx, conn, c.Args().First(), thread.Condition{Expect: expect}, c.Bool(flagPurge), remove); err != nil {
 		return err
 	}
+	if c.Bool(flagPurge) {
+		left.checkBackups(ctx, conn)
+	}
 	return env.Result(c, struct {
 		Namespace string `json:"namespace"`
 		Agent     string `json:"agent"`
 		Deleted   bool   `json:"deleted"`
-	}{agent.ID().Namespace, agent.ID().Name, true}, "deleted %s\n", cmdutil.Escape(agent.ID().String()))
+		leftovers
+	}{agent.ID().Namespace, agent.ID().Name, true, *left}, "deleted %s\n", cmdutil.Escape(agent.ID().String()))
 }
 
 // deleteBatch deletes the agents that --prefix and --tag select. With --purge it includes deleted
@@ -113,7 +145,7 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 		if err != nil {
 			return cmdutil.Explain(err, cmdutil.Endpoints(c))
 		}
-		item := batchItem{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
+		item := liveItem(a)
 		if a.Owner != "" && !c.Bool(cmdutil.FlagForce) {
 			item.LeftOut = ownedBy(a.Owner).Error()
 		}
@@ -136,15 +168,32 @@ func deleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmd
 			}
 		}
 	}
+	if c.IsSet(cmdutil.FlagTag) {
+		return deleteTagged(env, c, conn, call, b, options)
+	}
+	rest, err := restOfPrefix(c, conn, b)
+	if err != nil {
+		return err
+	}
 	b.change = func(ctx context.Context, item batchItem) error {
 		return deleteItem(ctx, conn.Agent(item.Agent), item.head, c.Bool(cmdutil.FlagForce), options)
 	}
-	execute := executeBatch
-	if c.IsSet(cmdutil.FlagTag) {
-		execute = tagDeletion{conn: conn, options: options}.execute
+	if c.Bool(flagPurge) {
+		b.left.RestOfThreads = thread.Names(rest)
+		return executePurge(env, c, conn, call, b)
 	}
-	changed, err := execute(env, c, call, b)
-	if changed > 0 && c.Bool(flagPurge) {
+	b.left.RestOfThreads = thread.Names(thread.Live(rest))
+	_, err = executeBatch(env, c, call, b)
+	return err
+}
+
+// executePurge is like [executeBatch], but also reports the backups that contain the agents, and fails
+// if a conversation may remain.
+func executePurge(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch) error {
+	b.isErasure = true
+	_ = call(func(ctx context.Context) error { b.left.checkBackups(ctx, conn); return nil })
+	changed, err := executeBatch(env, c, call, b)
+	if changed > 0 {
 		_ = call(func(ctx context.Context) error { printArchiveNotice(ctx, env, conn); return nil })
 	}
 	return err
@@ -229,8 +278,8 @@ func UndeleteCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "undelete", Usage: "restore a deleted agent", ArgsUsage: "[AGENT]",
 		Description: `Restores an agent that was deleted in the last 7 days, with all its versions,
-pins and effects. Its pending messages and its owner's claim are not restored. A LangGraph
-thread is restored with its subgraphs.
+pins and effects. Its pending messages and its owner's claim are not restored. A thread is
+restored with all agents that were deleted with it, such as its subgraphs and runs.
 
 If a program has created a new agent with that name, the deleted versions are inserted before
 the new versions, and the head does not change. The command prints how to continue from
@@ -258,7 +307,11 @@ Examples:
 				if err != nil {
 					return err
 				}
-				before, err := lastBeforeDeletes(ctx, agent)
+				if rest, err := restOfAgent(ctx, conn, v.Agent.Name); err == nil { // the warning is optional
+					left := leftovers{RestOfThreads: deletedNames(rest)}
+					left.print(env)
+				}
+				before, err := lastBeforeDeletes(ctx, conn.Agent(v.Agent.Name))
 				if err != nil { // only warn: the undelete has succeeded, and listing a long history can time out
 					cmdutil.Notef(env.Stderr, "hawser: not all versions were searched for earlier deletes: %s\n", cmdutil.Escape(err.Error()))
 				}
@@ -288,11 +341,19 @@ func undeleteBatch(env *cmdutil.Env, c *cli.Context, conn *client.Client, call c
 		}
 		b.items = append(b.items, item)
 	}
+	rest, err := restOfPrefix(c, conn, b)
+	if err != nil {
+		return err
+	}
+	b.left.RestOfThreads = deletedNames(rest)
 	b.change = func(ctx context.Context, item batchItem) error {
 		_, err := conn.Agent(item.Agent).Undelete(ctx)
 		return err
 	}
-	_, err := executeBatch(env, c, call, b)
+	changed, err := executeBatch(env, c, call, b)
+	if changed > 0 {
+		thread.Wake(c.Context, conn, b.names()...)
+	}
 	return err
 }
 

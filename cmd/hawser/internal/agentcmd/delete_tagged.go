@@ -4,10 +4,12 @@
 package agentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 )
 
 const (
@@ -29,42 +32,108 @@ const unreachedNotice = "--tag does not find agents that you may not read, or th
 
 // tagDeletion deletes the agents that --tag selects.
 type tagDeletion struct {
+	c       *cli.Context
 	conn    *client.Client
 	options []client.DeleteOption
+	search  *thread.Search
 }
 
-// execute is like [executeBatch], but replaces b.change, and fails if an agent with the tags remains.
-func (d tagDeletion) execute(env *cmdutil.Env, c *cli.Context, call cmdutil.Caller, b batch) (changed int, err error) {
+// deleteTagged executes a batch that lists the agents with the tags. It adds the server's records with
+// the same metadata, and fails if a selected agent remains.
+func deleteTagged(env *cmdutil.Env, c *cli.Context, conn *client.Client, call cmdutil.Caller, b batch, options []client.DeleteOption) error {
 	tags, err := wire.QueryTags(c.StringSlice(cmdutil.FlagTag))
 	if err != nil {
-		return 0, err
+		return err
 	}
-	if c.Bool(flagPurge) {
-		cmdutil.Notef(env.Stderr, "hawser: %s\n", unreachedNotice)
+	d := tagDeletion{c: c, conn: conn, options: options, search: &thread.Search{Client: conn, Tags: tags}}
+	if b.items, err = d.addRecords(b.items); err != nil {
+		return cmdutil.Explain(err, cmdutil.Endpoints(c))
 	}
-	b.warning = "LangGraph threads include their subgraphs. " + b.warning
+	b.warning = "Threads include all their agents, such as subgraphs, runs and events. " + b.warning
 	b.change = func(ctx context.Context, item batchItem) error {
 		for { // ends with ctx
-			if err := d.delete(ctx, c, item, tags); !errors.Is(err, hawser.ErrConflict) {
+			if err := d.delete(ctx, item); !errors.Is(err, hawser.ErrConflict) {
 				return err
 			}
 		}
 	}
-	if changed, err = executeBatch(env, c, call, b); err != nil || c.Bool(cmdutil.FlagDryRun) {
-		return changed, err
+	if c.Bool(flagPurge) {
+		cmdutil.Notef(env.Stderr, "hawser: %s\n", unreachedNotice)
+		b.review = d.review
+		err = executePurge(env, c, conn, call, b)
+	} else {
+		_, err = executeBatch(env, c, call, b)
 	}
-	return changed, d.checkNoneLeft(c, b.verb)
+	if err != nil || c.Bool(cmdutil.FlagDryRun) {
+		return err
+	}
+	return d.checkNoneLeft(b.verb)
 }
 
-// delete deletes one agent if it still has the tags. Even --force deletes only the version whose tags
-// were checked, so the caller retries after a conflict.
-func (d tagDeletion) delete(ctx context.Context, c *cli.Context, item batchItem, tags []string) error {
+func (d tagDeletion) findRecords() (thread.Findings, error) {
+	return d.search.Find(d.c.Context, d.c.String(cmdutil.FlagPrefix), d.c.Bool(flagPurge))
+}
+
+// addRecords adds the server's records that only their metadata selects, and keeps one item per thread.
+func (d tagDeletion) addRecords(items []batchItem) ([]batchItem, error) {
+	found, err := d.findRecords()
+	index := map[string]int{}
+	for i, item := range items {
+		index[item.Agent] = i
+	}
+	for _, m := range found.Matches {
+		item := itemOf(m)
+		if m.Live == nil && m.Deleted.Recreated {
+			item.LeftOut = errUntagged.Error()
+		}
+		if i, isListed := index[m.Name]; !isListed {
+			items = append(items, item)
+		} else if items[i].LeftOut == errUntagged.Error() { // the newer agent has the value, though not the tag
+			items[i] = item
+		}
+	}
+	return onePerThread(items), err
+}
+
+// review adds the data to left that a purge cannot attribute to a person.
+func (d tagDeletion) review(left *leftovers) error {
+	found, err := d.findRecords()
+	if err != nil {
+		return fmt.Errorf("check for remaining agents: %w", err)
+	}
+	store, err := thread.StoreAgents(d.c.Context, d.conn)
+	if err != nil {
+		return fmt.Errorf("check for remaining agents: %w", err)
+	}
+	left.Unread, left.Unattributed = found.Unread, append(found.Unattributed, store...)
+	slices.SortStableFunc(left.Unattributed, func(a, b string) int { return d.countValues(b) - d.countValues(a) })
+	if thread.IsBelow(layout.Threads, d.c.String(cmdutil.FlagPrefix)) {
+		if left.Orphans, err = thread.Orphans(d.c.Context, d.conn); err != nil {
+			return fmt.Errorf("check for remaining agents: %w", err)
+		}
+	}
+	return nil
+}
+
+// countValues counts the tags whose value occurs in a name, as a person's id does in a store's namespace.
+func (d tagDeletion) countValues(name string) (n int) {
+	for _, tag := range d.search.Tags {
+		if strings.Contains(name, tag[strings.Index(tag, "=")+1:]) {
+			n++
+		}
+	}
+	return n
+}
+
+// delete deletes one agent with its thread if the agent still has the tags. Even --force deletes only the
+// version whose tags were checked, so the caller retries after a conflict.
+func (d tagDeletion) delete(ctx context.Context, item batchItem) error {
 	agent := d.conn.Agent(item.Agent)
-	head, owner, err := taggedHead(ctx, agent, tags)
+	head, owner, err := d.taggedHead(ctx, agent)
 	switch {
-	case err != nil || head == 0 && !c.Bool(flagPurge):
+	case err != nil || head == 0 && !d.c.Bool(flagPurge):
 		return err
-	case c.Bool(cmdutil.FlagForce):
+	case d.c.Bool(cmdutil.FlagForce):
 	case owner != "":
 		return ownedBy(owner)
 	case head != 0 && head != item.head:
@@ -76,9 +145,18 @@ func (d tagDeletion) delete(ctx context.Context, c *cli.Context, item batchItem,
 	} else if err := d.checkTrashUnchanged(ctx, item); err != nil {
 		return err
 	}
-	return thread.Delete(ctx, d.conn, item.Agent, cond, c.Bool(flagPurge), func() error {
+	deleteThread := thread.Delete
+	if t, ok := threadOfTagged(item.Agent); ok {
+		deleteThread = thread.DeleteWhole
+		if head == 0 { // a new thread of another person may have the id of a deleted part
+			if _, _, err := d.taggedHead(ctx, d.conn.Agent(t.Root())); err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
+				return err
+			}
+		}
+	}
+	return deleteThread(ctx, d.conn, item.Agent, cond, d.c.Bool(flagPurge), func() error {
 		if head == 0 { // thread.Delete undeletes a thread to find its subgraphs
-			if head, _, err = taggedHead(ctx, agent, tags); err != nil {
+			if head, _, err = d.taggedHead(ctx, agent); err != nil {
 				return err
 			}
 		}
@@ -102,22 +180,24 @@ func (d tagDeletion) checkTrashUnchanged(ctx context.Context, item batchItem) er
 
 // taggedHead returns the agent's owner and newest version, which is 0 for a deleted agent. It fails if
 // that version lacks one of the tags.
-func taggedHead(ctx context.Context, agent *client.Agent, tags []string) (head uint64, owner string, err error) {
+func (d tagDeletion) taggedHead(ctx context.Context, agent *client.Agent) (head uint64, owner string, err error) {
 	now, err := agent.Show(ctx)
 	switch {
 	case errors.Is(err, hawser.ErrNotFound):
 		return 0, "", nil
 	case now.Version == nil:
 		return 0, now.Owner, err
-	case slices.ContainsFunc(tags, func(tag string) bool { return !slices.Contains(now.Version.Tags, tag) }):
-		return 0, "", errUntagged
+	}
+	if isMatch, err := d.search.Matches(ctx, now); err != nil || !isMatch {
+		return 0, "", cmp.Or(err, error(errUntagged))
 	}
 	return now.Version.Number, now.Owner, nil
 }
 
 // checkNoneLeft repeats the query, because programs may have tagged or reordered agents since the
 // first page was read.
-func (d tagDeletion) checkNoneLeft(c *cli.Context, verb string) error {
+func (d tagDeletion) checkNoneLeft(verb string) error {
+	c := d.c
 	left := func(id hawser.AgentID, err error) error {
 		if err != nil {
 			return fmt.Errorf("check for remaining agents: %w", err)
@@ -132,6 +212,13 @@ func (d tagDeletion) checkNoneLeft(c *cli.Context, verb string) error {
 		for a, err := range d.conn.DeletedAgents(c.Context, prefix, filter...) {
 			return left(a.ID, err)
 		}
+	}
+	found, err := d.findRecords()
+	if err != nil {
+		return left(hawser.AgentID{}, err)
+	}
+	if len(found.Matches) > 0 {
+		return left(hawser.AgentID{Namespace: c.String(cmdutil.FlagNamespace), Name: found.Matches[0].Name}, nil)
 	}
 	return nil
 }

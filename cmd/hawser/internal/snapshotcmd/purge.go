@@ -4,11 +4,11 @@
 package snapshotcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +26,9 @@ func purgeCommand(env *cmdutil.Env) *cli.Command {
 	return &cli.Command{
 		Name: "purge", Usage: "permanently remove agents from an archive", ArgsUsage: "FILE AGENT [AGENT...]",
 		Description: `Rewrites the archive without the given agents, their messages and their effects,
-verifies the result, and replaces FILE. Forks keep any content that they share with
+verifies the result, and replaces FILE. A thread is purged with all its agents, as in
+"hawser agent delete". If you name only a part, the command names the rest, and exits with
+code 4. Forks keep any content that they share with
 those agents. If you specify a key, the new archive is encrypted with it. A file that
 "hawser backup list" shows instead keeps its key, or stays unencrypted.
 
@@ -43,16 +45,15 @@ Examples:
 		Flags: cmdutil.EncryptionFlags("opens and encrypts the archive"),
 		Action: func(c *cli.Context) error {
 			path := c.Args().First()
-			var ids []hawser.AgentID
+			var names []string
 			for _, name := range c.Args().Tail() {
 				id, err := hawser.NewAgentID(c.String(cmdutil.FlagNamespace), name)
 				if err != nil {
 					return err
 				}
-				if !slices.Contains(ids, id) {
-					ids = append(ids, id)
-				}
+				names = append(names, id.Name)
 			}
+			set := newPurgeSet(cmp.Or(c.String(cmdutil.FlagNamespace), hawser.DefaultNamespace), names)
 			secrets, err := cmdutil.ReadKeys(c)
 			if err != nil {
 				return err
@@ -62,14 +63,14 @@ Examples:
 				return err
 			}
 			if store != nil && (f.Name == "" || f.IsIncrement()) {
-				return purgeLocation(env, c, store, f.Cluster, secrets, ids)
+				return purgeLocation(env, c, store, f.Cluster, secrets, set)
 			}
 			if store != nil { // a file of a location keeps its key
 				if secrets, err = (backupstore.Purge{Secrets: secrets, KeepPlain: true}).CopySecrets(c.Context, store, f); err != nil {
 					return err
 				}
 			}
-			file, err := purgeArchive(c.Context, env, path, secrets, ids)
+			file, err := purgeArchive(c.Context, env, path, secrets, set)
 			if err != nil {
 				return err
 			}
@@ -82,11 +83,12 @@ Examples:
 			}
 			defer closeFile()
 			left := a.Summary()
-			return env.Result(c, struct {
+			err = env.Result(c, struct {
 				File   string `json:"file"`
 				Purged int    `json:"purged"`
 				Agents uint64 `json:"agents"`
-			}{file, len(ids), left.Agents}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+			}{file, len(set.purged), left.Agents}, "purged %s; %s now contains %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Escape(file), agentCount(left.Agents, left.Deleted))
+			return cmp.Or(err, set.incomplete(file))
 		},
 	}
 }
@@ -103,15 +105,11 @@ func warnAboutIncrements(ctx context.Context, env *cmdutil.Env, store backupstor
 
 // purgeLocation removes agents from the archives and increments of a cluster, or of all clusters if
 // cluster is empty. It continues after a file that it cannot rewrite.
-func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, ids []hawser.AgentID) error {
-	found := map[hawser.AgentID]bool{}
-	purge := backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) {
-		if slices.Contains(ids, id) {
-			found[id] = true
-		}
-		return found[id], nil
-	}}
-	result, err := purge.All(c.Context, store, cluster)
+func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cluster string, secrets encryption.Secrets, set *purgeSet) error {
+	if err := set.inspectLocation(c.Context, store, cluster, secrets); err != nil {
+		return err
+	}
+	result, err := purgeOf(set, secrets).All(c.Context, store, cluster)
 	if err != nil {
 		return err
 	}
@@ -119,35 +117,46 @@ func purgeLocation(env *cmdutil.Env, c *cli.Context, store backupstore.Place, cl
 		return cmdutil.WithHint(err, "these files may still contain the agents: fix the errors and repeat the command, or remove the files;\n"+
 			"all other backups in %s are purged", store)
 	}
-	if i := slices.IndexFunc(ids, func(id hawser.AgentID) bool { return !found[id] }); i >= 0 {
+	if name := set.missing(); name != "" {
 		msg := "no backup in " + store.String() + " contains the agent"
-		if len(found) > 0 {
-			msg += "; purged only " + cmdutil.Plural(len(found), "agent")
+		if len(set.purged) > 0 {
+			msg += "; purged only " + cmdutil.Plural(len(set.purged), "agent")
 		}
-		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: ids[i].String(), Msg: msg}
+		return &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: hawser.AgentID{Namespace: set.namespace, Name: name}.String(), Msg: msg}
 	}
-	return env.Result(c, struct {
+	err = env.Result(c, struct {
 		File      string `json:"file"`
 		Purged    int    `json:"purged"`
 		Rewritten int    `json:"rewritten"`
-	}{store.String(), len(ids), result.Rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(ids), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+	}{store.String(), len(set.purged), result.Rewritten}, "purged %s from %s in %s\n", cmdutil.Plural(len(set.purged), "agent"), cmdutil.Plural(result.Rewritten, "file"), cmdutil.Escape(store.String()))
+	return cmp.Or(err, set.incomplete(store.String()))
+}
+
+// purgeOf returns the purge of a set from the files of a location.
+func purgeOf(set *purgeSet, secrets encryption.Secrets) backupstore.Purge {
+	return backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return set.isPurged(id), nil }}
 }
 
 // purgeArchive removes agents from an archive, and returns the archive's new path.
-func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets encryption.Secrets, ids []hawser.AgentID) (string, error) {
+func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets encryption.Secrets, set *purgeSet) (string, error) {
 	a, closeFile, err := OpenArchive(ctx, path, secrets)
 	if err != nil {
 		return "", err
 	}
 	defer closeFile()
-	for _, id := range ids {
-		if _, err := a.Agent(id); err != nil {
+	set.inspect(a)
+	for e, err := range a.Agents(set.namespace, "") {
+		if err != nil {
 			return "", inFile(path, err)
 		}
+		set.isPurged(e.ID)
 	}
-	isPurged := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
+	if name := set.missing(); name != "" {
+		_, err := a.Agent(hawser.AgentID{Namespace: set.namespace, Name: name})
+		return "", inFile(path, err)
+	}
 	if strings.HasPrefix(path, s3.Scheme) {
-		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, KeepPlain: true, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return isPurged(id), nil }})
+		return purgeInBucket(ctx, path, purgeOf(set, secrets))
 	}
 	f, err := cmdutil.CreatePartialFile(path, true)
 	if err != nil {
@@ -155,7 +164,7 @@ func purgeArchive(ctx context.Context, env *cmdutil.Env, path string, secrets en
 	}
 	err = f.KeepOwner() // keep the old file's owner and mode, because the nodes may need to read the archive
 	if err == nil {
-		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, isPurged))
+		err = inFile(path, writeWithout(ctx, env, a, f.File, secrets, set.isPurged))
 	}
 	if err != nil {
 		return "", errors.Join(err, f.Discard())

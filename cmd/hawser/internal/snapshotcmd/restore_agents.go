@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -110,6 +111,7 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 		return err
 	}
 	done := []RestoredView{}
+	defer func() { finishThreads(env, c, a, conn, done) }()
 	for i, e := range entries {
 		if numbers[i] == 0 {
 			continue
@@ -123,7 +125,9 @@ func restoreAgents(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *
 				return errors.Join(err, printRestored(env, c, done))
 			}
 		}
-		one, err := restoreOne(env, c, a, conn, hawser.VersionRef{Agent: e.ID, Number: v.Number}, targets[i], v, state)
+		one, err := retryIfServed(c, conn, targets[i], func(to target) (RestoredView, error) {
+			return restoreOne(env, c, a, conn, hawser.VersionRef{Agent: e.ID, Number: v.Number}, to, v, state)
+		})
 		if err != nil {
 			return errors.Join(err, printRestored(env, c, done))
 		}
@@ -234,13 +238,17 @@ type target struct {
 	id     hawser.AgentID
 	head   uint64 // number of the newest version, or 0 if the agent has none
 	sha256 hawser.Hash
+	tags   []string
 	// wasOwned is true if the agent accepts saves only from its owner, or with force.
 	wasOwned bool
 }
 
-// has reports whether the head version of the agent to be restored already has the same content as
-// v.
-func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
+// has reports whether restoring v would change nothing, or would change an agent that the LangGraph
+// server must keep.
+func (t target) has(v *snapshot.Version) bool {
+	hasStaleTags := layout.HasDerivedTags(t.id.Name) && len(v.Tags) > 0 && !slices.Equal(t.tags, v.Tags)
+	return t.head != 0 && (t.sha256 == v.SHA256 && !hasStaleTags || layout.IsBookkeeping(t.id.Name))
+}
 
 // findTargets returns the target agent of each entry, with the agent's current head. Call it before
 // rebuilding the versions, which can take minutes. If another client saves in the meantime, the
@@ -252,18 +260,25 @@ func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) 
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
-		info, err := conn.Agent(id.Name).Show(ctx)
-		cancel()
-		if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		if targets[i], err = findTarget(c, conn, id); err != nil {
 			return nil, err
-		}
-		targets[i].id, targets[i].wasOwned = id, info.Fenced
-		if err == nil && info.Version != nil {
-			targets[i].head, targets[i].sha256 = info.Version.Number, info.Version.SHA256
 		}
 	}
 	return targets, nil
+}
+
+func findTarget(c *cli.Context, conn *client.Client, id hawser.AgentID) (target, error) {
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(cmdutil.FlagTimeout))
+	defer cancel()
+	info, err := conn.Agent(id.Name).Show(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return target{}, err
+	}
+	to := target{id: id, wasOwned: info.Fenced}
+	if v := info.Version; v != nil {
+		to.head, to.sha256, to.tags = v.Number, v.SHA256, v.Tags
+	}
+	return to, nil
 }
 
 // renamed returns the name that --as gives to an agent of the archive.
@@ -279,7 +294,7 @@ func renamed(c *cli.Context, id hawser.AgentID) (hawser.AgentID, error) {
 		}
 		as = strings.TrimSuffix(as, "/") + strings.TrimPrefix(id.Name, strings.TrimSuffix(prefix, "/"))
 	} else if root, err := hawser.NewAgentID(id.Namespace, c.String(cmdutil.FlagAgent)); err == nil && root != id {
-		as = thread.Prefix(as) + strings.TrimPrefix(id.Name, thread.Prefix(root.Name))
+		as = layout.SubgraphPrefix(as) + strings.TrimPrefix(id.Name, layout.SubgraphPrefix(root.Name))
 	}
 	return hawser.NewAgentID(id.Namespace, as)
 }
@@ -318,10 +333,9 @@ func restoreOne(
 		return one, nil
 	}
 	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
-	if to.head == 0 && len(v.Tags) > 0 { // an existing agent keeps its tags, as in a rollback
-		if options = append(options, client.Tags(v.Tags...)); v.Order != 0 {
-			options = append(options, client.Order(v.Order))
-		}
+	keepsTags := to.head != 0 && !layout.HasDerivedTags(to.id.Name) // as in a rollback
+	if len(v.Tags) > 0 && !keepsTags {
+		options = append(options, thread.TagOptions(v.Tags, v.Order)...)
 	}
 	if to.wasOwned || c.Bool(cmdutil.FlagForce) {
 		if err := checkOwner(c, conn, to); err != nil { // check again, because restoring the earlier agents may have taken minutes

@@ -4,6 +4,7 @@
 package snapshotcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
 	"github.com/hawserdb/hawser/internal/thread"
+	"github.com/hawserdb/hawser/internal/thread/layout"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -27,11 +29,11 @@ func withSubgraphs(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, entrie
 	}
 	root := entries[0]
 	var below []snapshot.Entry
-	for e, err := range a.Agents(root.ID.Namespace, strings.TrimSuffix(thread.Prefix(root.ID.Name), "/")) {
+	for e, err := range a.Agents(root.ID.Namespace, strings.TrimSuffix(layout.SubgraphPrefix(root.ID.Name), "/")) {
 		if err != nil {
 			return nil, at, err
 		}
-		if e.Live != 0 && thread.IsSubgraph(root.ID.Name, e.ID.Name) {
+		if e.Live != 0 && layout.IsSubgraph(root.ID.Name, e.ID.Name) {
 			below = append(below, e)
 		}
 	}
@@ -61,6 +63,64 @@ func emptyLaterSubgraphs(c *cli.Context, conn *client.Client, name string, resto
 		err = errors.Join(err, failure)
 	}
 	return err
+}
+
+// maxServedAttempts is the max number of attempts to restore a record of the LangGraph server.
+const maxServedAttempts = 5
+
+// retryIfServed calls restore, and repeats it after a conflict on a record of the LangGraph server. The
+// server saves its records in response to an earlier restore, and when a timer is due.
+func retryIfServed(c *cli.Context, conn *client.Client, to target, restore func(target) (RestoredView, error)) (RestoredView, error) {
+	for attempt := 1; ; attempt++ {
+		one, err := restore(to)
+		if !errors.Is(err, hawser.ErrConflict) || !layout.HasDerivedTags(to.id.Name) || attempt == maxServedAttempts {
+			return one, err
+		}
+		if to, err = findTarget(c, conn, to.id); err != nil {
+			return one, err
+		}
+	}
+}
+
+// finishThreads notifies the LangGraph server of its restored threads, and warns if the restore has
+// covered only a part of a thread.
+func finishThreads(env *cmdutil.Env, c *cli.Context, a *snapshot.Archive, conn *client.Client, done []RestoredView) {
+	var names []string
+	isDone := map[string]bool{}
+	for _, one := range done {
+		names, isDone[one.Agent] = append(names, one.Agent), true
+	}
+	if len(names) == 0 {
+		return
+	}
+	if !c.Bool(cmdutil.FlagDryRun) {
+		thread.Wake(c.Context, conn, names...)
+	}
+	agent, prefix := c.String(cmdutil.FlagAgent), cmp.Or(c.String(flagAs), c.String(cmdutil.FlagPrefix))
+	isCovered := func(name string) bool {
+		if agent != "" {
+			return isDone[name] || layout.IsSubgraph(cmp.Or(c.String(flagAs), agent), name)
+		}
+		return thread.IsBelow(name, prefix)
+	}
+	members, _ := thread.Rest(c.Context, conn, names, isCovered) // the warning is optional
+	rest := thread.Names(thread.Live(members))
+	for _, name := range names {
+		rest = append(rest, archivedRoots(a, c.String(cmdutil.FlagNamespace), name)...)
+	}
+	slices.Sort(rest)
+	if rest = slices.DeleteFunc(slices.Compact(rest), isCovered); len(rest) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: warning: the restore covers only a part of a thread, which also has these agents: %s; restore them to the same time\n", cmdutil.Escape(thread.List(rest)))
+	}
+}
+
+// archivedRoots returns the record and the checkpoints of the thread that name belongs to, if the archive
+// has them. The cluster may have lost them.
+func archivedRoots(a *snapshot.Archive, namespace, name string) []string {
+	return slices.DeleteFunc(layout.RootsOf(name), func(root string) bool {
+		e, err := a.Agent(hawser.AgentID{Namespace: namespace, Name: root})
+		return err != nil || e.Live == 0
+	})
 }
 
 // isRunLabel reports whether a label of v describes a run that was in progress when v was saved. A

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -144,8 +145,18 @@ func rollback(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *clien
 	case err != nil:
 		return err
 	}
+	warnAboutRestOfThread(ctx, env, conn, v.Agent.Name)
 	return env.Result(c, cmdutil.NewVersionView(v), "version %d of %s is version %d again: %d bytes, sha256 %s\n",
 		v.Number, cmdutil.Escape(v.Agent.String()), number, v.Size, v.SHA256)
+}
+
+// warnAboutRestOfThread warns if a rollback has changed only a part of a thread.
+func warnAboutRestOfThread(ctx context.Context, env *cmdutil.Env, conn *client.Client, name string) {
+	members, _ := thread.Members(ctx, conn, name) // the warning is optional
+	rest := thread.Names(slices.DeleteFunc(thread.Live(members), func(m thread.Member) bool { return m.IsRolledBackWith(name) }))
+	if len(rest) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: warning: the rollback covers only a part of a thread, which also has these agents: %s\n", cmdutil.Escape(thread.List(rest)))
+	}
 }
 
 // rollbackCondition returns the precondition of the rollback, and the head version that it expects.

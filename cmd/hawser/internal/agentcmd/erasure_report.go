@@ -1,0 +1,74 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agentcmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
+	"github.com/hawserdb/hawser/internal/thread"
+)
+
+// leftovers describes what a delete, purge or undelete has not reached. It is part of the JSON output.
+type leftovers struct {
+	// RestOfThreads names the unchanged agents of the threads that the command has changed in part.
+	RestOfThreads []string `json:"rest_of_threads,omitempty"`
+	// Orphans names the server's threads that have no record, and that may thus belong to any person.
+	Orphans []string `json:"orphans,omitempty"`
+	// Unread names the deleted records of the server that could not be compared with the tags.
+	Unread []string `json:"unread,omitempty"`
+	// Unattributed names the agents that may contain data of the person, although they lack the tags.
+	Unattributed []string `json:"unattributed,omitempty"`
+	// OtherClusters names the clusters whose backups in BackupLocation the purge does not rewrite.
+	BackupLocation string   `json:"backup_location,omitempty"`
+	OtherClusters  []string `json:"other_clusters,omitempty"`
+	// backupFailure is the reason for which the backup location could not be checked, or nil.
+	backupFailure error
+}
+
+// checkBackups looks for backups of other clusters, such as the cluster that this one was restored from.
+func (l *leftovers) checkBackups(ctx context.Context, conn *client.Client) {
+	location, err := conn.Cluster().BackupLocation(ctx)
+	if len(location.OtherClusters) > 0 {
+		l.BackupLocation, l.OtherClusters = location.Address, location.OtherClusters
+	}
+	if !errors.Is(err, hawser.ErrUnimplemented) {
+		l.backupFailure = err
+	}
+}
+
+// print writes a warning for each kind of leftover.
+func (l *leftovers) print(env *cmdutil.Env) {
+	warn := func(names []string, format string) {
+		if len(names) > 0 {
+			cmdutil.Notef(env.Stderr, "hawser: "+format+"\n", cmdutil.Escape(thread.List(names)))
+		}
+	}
+	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT")
+	warn(l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
+		`purge them with "hawser agent delete --orphans --purge"`)
+	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
+	warn(l.Unattributed, "these store items, crons and assistants cannot be attributed to a person, and are not erased: %s; check them (-o json lists all)")
+	if len(l.OtherClusters) > 0 {
+		cmdutil.Notef(env.Stderr, "hawser: %s also has backups of a former or other cluster (%s), which this cluster neither rewrites nor expires; "+
+			"remove them, or purge the agents from them with \"hawser snapshot purge\"\n", cmdutil.Escape(l.BackupLocation), cmdutil.Escape(strings.Join(l.OtherClusters, ", ")))
+	}
+	if l.backupFailure != nil {
+		cmdutil.Notef(env.Stderr, "hawser: the backup location may have backups of a former cluster, but checking it has failed: %s\n", cmdutil.Escape(l.backupFailure.Error()))
+	}
+}
+
+// incomplete returns the error of a purge that may have left a conversation, or nil. key names the selection.
+func (l *leftovers) incomplete(key string) error {
+	left := slices.Concat(l.RestOfThreads, l.Orphans, l.Unread)
+	if len(left) == 0 {
+		return nil
+	}
+	return hawser.Errorf(hawser.CodeConflict, "purge", key, "the erasure is incomplete, because it has not reached %s", thread.List(left))
+}

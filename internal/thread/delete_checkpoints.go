@@ -1,0 +1,179 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread/layout"
+)
+
+// deleteCheckpoints deletes the subgraphs of a thread, and then calls remove. With purge, it also purges
+// the subgraphs in the trash. Without purge, it undeletes the subgraphs if a step is rejected.
+func deleteCheckpoints(ctx context.Context, c *client.Client, name string, cond Condition, purge bool, remove func() error) error {
+	info, err := show(ctx, c.Agent(name))
+	if err != nil {
+		return err
+	}
+	var undo []func() error
+	if purge && info.Version == nil && cond.Expect == nil {
+		head, err := undeleteForPurge(ctx, c, name)
+		if err != nil {
+			return err
+		}
+		if head.Number != 0 {
+			undo = append(undo, func() error { return deleteAgain(ctx, c, head) })
+			if info, err = show(ctx, c.Agent(name)); err != nil {
+				return abort(err, undo)
+			}
+		}
+	}
+	return abort(deleteWithSubgraphs(ctx, c, info, cond, purge, remove), undo)
+}
+
+// deleteWithSubgraphs implements [deleteCheckpoints] for the agent that info describes.
+func deleteWithSubgraphs(ctx context.Context, c *client.Client, info hawser.Agent, cond Condition, purge bool, remove func() error) error {
+	cond.Force = true // a delete without a fence ends any claim
+	if !isThread(info) || !cond.isMetBy(info) {
+		return remove()
+	}
+	heads, err := Subgraphs(ctx, c, info.ID.Name)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, head := range heads {
+		names = append(names, head.Agent.Name)
+	}
+	var options []client.DeleteOption
+	if purge {
+		_, trashed, err := inTrash(ctx, c, info.ID.Name)
+		if err != nil {
+			return err
+		}
+		for _, d := range trashed {
+			if !d.Recreated {
+				names = append(names, d.ID.Name)
+			}
+		}
+		options = append(options, client.Purge())
+	}
+	var undo []func() error
+	for _, subgraph := range names {
+		if err := c.Agent(subgraph).Delete(ctx, options...); err != nil && !errors.Is(err, hawser.ErrNotFound) {
+			return abort(subgraphError(subgraph, err), undo)
+		}
+		if !purge {
+			undo = append(undo, func() error {
+				_, err := c.Agent(subgraph).Undelete(ctx)
+				return err
+			})
+		}
+	}
+	if err = remove(); err == nil && purge {
+		return purgeLateSubgraphs(ctx, c, info.ID.Name)
+	}
+	return abortUnlessDone(ctx, c.Agent(info.ID.Name), err, undo, func(head *hawser.Version) bool { return head == nil })
+}
+
+// purgeLateSubgraphs purges the subgraphs that a running graph has created during the purge of its
+// thread. It leaves the subgraphs of a new thread with the same name.
+func purgeLateSubgraphs(ctx context.Context, c *client.Client, name string) error {
+	heads, err := Subgraphs(ctx, c, name)
+	if err != nil || len(heads) == 0 {
+		return err
+	}
+	if info, err := show(ctx, c.Agent(name)); err != nil || info.Version != nil {
+		return err
+	}
+	for _, head := range heads {
+		if err := c.Agent(head.Agent.Name).Delete(ctx, client.Purge()); err != nil {
+			return subgraphError(head.Agent.Name, err)
+		}
+	}
+	return nil
+}
+
+// undeleteForPurge undeletes an agent if the trash also has agents directly below it, and returns its
+// newest version or zero. The trash does not list content types, so this is the only way to recognize
+// a deleted thread.
+func undeleteForPurge(ctx context.Context, c *client.Client, name string) (hawser.Version, error) {
+	a := c.Agent(name)
+	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil || self.ID.IsZero() || len(below) == 0 {
+		return hawser.Version{}, err
+	}
+	return a.Undelete(ctx)
+}
+
+// deleteAgain returns an undeleted agent to the trash, unless its newest version is no longer head.
+func deleteAgain(ctx context.Context, c *client.Client, head hawser.Version) error {
+	err := c.Agent(head.Agent.Name).Delete(ctx, client.ExpectVersion(head.Number))
+	if errors.Is(err, hawser.ErrConflict) || errors.Is(err, hawser.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// undeleteCheckpoints undeletes an agent. For a thread, it also undeletes the subgraphs that were deleted
+// after the thread's last save. If a new thread has the name, the subgraphs regain their history without
+// changing the new thread's state.
+func undeleteCheckpoints(ctx context.Context, c *client.Client, a *client.Agent) (hawser.Version, error) {
+	self, below, err := inTrash(ctx, c, a.ID().Name)
+	if err != nil {
+		return hawser.Version{}, err
+	}
+	head, err := a.Undelete(ctx)
+	if err != nil || head.ContentType != ContentType {
+		return head, err
+	}
+	for _, d := range below {
+		if !self.Recreated && d.DeletedAt.Before(head.CreatedAt) {
+			continue
+		}
+		v, err := c.Agent(d.ID.Name).Undelete(ctx)
+		switch {
+		case err != nil || d.Recreated:
+		case v.ContentType != ContentType: // the agent is not a subgraph after all; the trash listing has no content type, so this shows only after the undelete
+			err = deleteAgain(ctx, c, v)
+		case self.Recreated:
+			_, err = Empty(ctx, c, v)
+		}
+		if err != nil {
+			return hawser.Version{}, subgraphError(d.ID.Name, err)
+		}
+	}
+	return head, nil
+}
+
+// inTrash looks up a deleted agent in the trash. self is the agent's entry, or zero if it has none.
+// below lists the deleted agents whose names extend the agent's name by one segment. inTrash
+// returns no entries if the node or the caller's role does not allow listing the trash.
+func inTrash(ctx context.Context, c *client.Client, name string) (self hawser.DeletedAgent, below []hawser.DeletedAgent, err error) {
+	if name == "" { // the name is invalid, which the operation itself reports
+		return self, nil, nil
+	}
+	prefixes := []string{name}
+	if layout.SubgraphPrefix(name) != name+"/" {
+		prefixes = append(prefixes, layout.SubgraphPrefix(name))
+	}
+	for _, prefix := range prefixes {
+		for d, err := range c.DeletedAgents(ctx, prefix) {
+			switch {
+			case errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrPermissionDenied):
+				return hawser.DeletedAgent{}, nil, nil
+			case err != nil:
+				return hawser.DeletedAgent{}, nil, err
+			case d.ID.Name == name:
+				self = d
+			case layout.IsSubgraph(name, d.ID.Name):
+				below = append(below, d)
+			}
+		}
+	}
+	return self, below, nil
+}

@@ -1,0 +1,262 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package thread
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/thread/layout"
+)
+
+// Search finds the server's threads, crons and assistants whose metadata corresponds to tags of the
+// form key=value. A query by tags misses many of them: the server hashes a value that is long or not
+// ASCII, and has no tag for a number, for a temporary thread, or for the values beyond a limit.
+//
+// A Search remembers the records that it has read, so a repeated search reads only changed records.
+type Search struct {
+	Client *client.Client
+	// Tags must be normalized.
+	Tags []string
+
+	verdicts sync.Map // from recordVersion to verdict
+}
+
+// recordVersion identifies the newest version of a live or deleted record.
+type recordVersion struct {
+	name      string
+	number    uint64
+	deletedAt time.Time
+}
+
+// verdict describes whether a record belongs to the person whom the tags identify.
+type verdict int
+
+// The verdict for several tags is the greatest of their verdicts.
+const (
+	isMatch   verdict = iota
+	isUnowned         // the metadata lacks the key
+	isOther           // the metadata has another value
+	isUnread          // the node has not returned the deleted record
+)
+
+// Findings is the result of a [Search].
+type Findings struct {
+	// Matches have all tags or values, which may be items of a list. Live is nil if only the deleted agent matches.
+	Matches []Member
+	// Unattributed names the crons and assistants whose metadata lacks a key.
+	Unattributed []string
+	// Unread names the deleted records that the node or the caller's role does not allow to read.
+	Unread []string
+}
+
+// Find searches the records at or below prefix that the caller may list, optionally with the deleted records.
+func (s *Search) Find(ctx context.Context, prefix string, includeDeleted bool) (f Findings, _ error) {
+	var mu sync.Mutex // guards f
+	for _, kind := range []string{layout.Threads, layout.Crons, layout.Assistants} {
+		records, err := listServer(ctx, s.Client, kind, scope(includeDeleted))
+		if err != nil {
+			return f, err
+		}
+		records = slices.DeleteFunc(records, func(m Member) bool { return !IsBelow(m.Name, prefix) })
+		err = each(ctx, records, func(ctx context.Context, m Member) error {
+			v, err := s.check(ctx, m)
+			if err == nil && v != isMatch && m.Live != nil && m.Deleted != nil {
+				var deleted verdict
+				if deleted, err = s.check(ctx, Member{Name: m.Name, Deleted: m.Deleted}); deleted == isMatch {
+					v, m.Live = isMatch, nil
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case v == isMatch:
+				f.Matches = append(f.Matches, m)
+			case v == isUnread:
+				f.Unread = append(f.Unread, m.Name)
+			case v == isUnowned && kind != layout.Threads:
+				f.Unattributed = append(f.Unattributed, m.Name)
+			}
+			return err
+		})
+		if err != nil {
+			return f, err
+		}
+	}
+	slices.SortFunc(f.Matches, byName)
+	slices.Sort(f.Unattributed)
+	slices.Sort(f.Unread)
+	return f, nil
+}
+
+// Matches reports whether a live agent has all tags, or is a record of the server with their values.
+func (s *Search) Matches(ctx context.Context, a hawser.Agent) (bool, error) {
+	if !slices.ContainsFunc(s.Tags, func(tag string) bool { return !slices.Contains(a.Version.Tags, tag) }) {
+		return true, nil
+	}
+	kind := layout.Parent(a.ID.Name)
+	if !slices.Contains([]string{layout.Threads, layout.Crons, layout.Assistants}, kind) {
+		return false, nil
+	}
+	v, err := s.check(ctx, Member{Name: a.ID.Name, Live: &a})
+	return v == isMatch, err
+}
+
+// check returns the verdict on the live record of m, or on the deleted record if m has no live one.
+func (s *Search) check(ctx context.Context, m Member) (verdict, error) {
+	key := recordVersion{name: m.Name}
+	if m.Live == nil {
+		key.deletedAt = m.Deleted.DeletedAt
+	} else if key.number = m.Live.Version.Number; s.hasOtherValue(m.Live.Version.Tags) {
+		return isOther, nil
+	}
+	if known, ok := s.verdicts.Load(key); ok {
+		return known.(verdict), nil //nolint:forcetypeassert // the map contains only verdicts
+	}
+	record, err := readRecord(ctx, s.Client, m)
+	switch {
+	case isHidden(err) && m.Live == nil:
+		return s.checkUnread(ctx, m.Name)
+	case errors.Is(err, hawser.ErrNotFound): // deleted after the listing
+		return s.checkDeleted(ctx, m.Name)
+	case err != nil:
+		return isUnread, err
+	}
+	v := s.verdictOn(record)
+	s.verdicts.Store(key, v)
+	return v, nil
+}
+
+func readRecord(ctx context.Context, c *client.Client, m Member) (client.Checkpoint, error) {
+	if m.Live == nil {
+		return c.Agent(m.Name).RestoreDeleted(ctx)
+	}
+	return c.Agent(m.Name).Restore(ctx, client.WithoutMessages())
+}
+
+// checkDeleted returns the verdict on a record that was deleted after it was listed.
+func (s *Search) checkDeleted(ctx context.Context, name string) (verdict, error) {
+	record, err := s.Client.Agent(name).RestoreDeleted(ctx)
+	if isHidden(err) {
+		return s.checkUnread(ctx, name)
+	}
+	if err != nil {
+		return isUnread, err
+	}
+	return s.verdictOn(record), nil
+}
+
+// checkUnread returns isUnread, unless a record could not be read because it no longer exists.
+func (s *Search) checkUnread(ctx context.Context, name string) (verdict, error) {
+	found, err := listBelow(ctx, s.Client, name, withTrash)
+	if err == nil && len(found) == 0 {
+		return isOther, nil
+	}
+	return isUnread, err
+}
+
+// hasOtherValue reports whether a record's tags show another value for one of the keys.
+func (s *Search) hasOtherValue(tags []string) bool {
+	return slices.ContainsFunc(s.Tags, func(tag string) bool {
+		key, _, ok := strings.Cut(tag, "=")
+		return ok && !slices.Contains(tags, tag) && slices.ContainsFunc(tags, func(other string) bool { return strings.HasPrefix(other, key+"=") })
+	})
+}
+
+func (s *Search) verdictOn(record client.Checkpoint) (v verdict) {
+	var fields struct{ Metadata map[string]json.RawMessage }
+	_ = json.Unmarshal(record.State, &fields) // a state that is not a record has no metadata
+	for _, tag := range s.Tags {
+		if !slices.Contains(record.Version.Tags, tag) {
+			v = max(v, verdictOnValue(fields.Metadata, tag))
+		}
+	}
+	return v
+}
+
+func verdictOnValue(metadata map[string]json.RawMessage, tag string) verdict {
+	key, wanted, ok := strings.Cut(tag, "=")
+	isWanted := func(value json.RawMessage) bool {
+		text := string(value)
+		_ = json.Unmarshal(value, &text) // a number keeps its JSON text
+		return norm.NFC.String(text) == wanted
+	}
+	var list []json.RawMessage
+	switch value := metadata[key]; {
+	case !ok || value == nil || string(value) == "null":
+		return isUnowned
+	case isWanted(value), json.Unmarshal(value, &list) == nil && slices.ContainsFunc(list, isWanted):
+		return isMatch
+	}
+	return isOther
+}
+
+// Orphans returns the roots of the server's threads that have parts but no record, not even in the
+// trash. A purge by release 0.4.0 leaves such parts, and nothing links them to a person.
+func Orphans(ctx context.Context, c *client.Client) ([]string, error) {
+	var roots []string
+	isMissing := map[string]bool{}
+	for _, prefix := range []string{layout.Work, layout.Runs, layout.LargeEvents, layout.Threads} { // the records are last, because a new thread has its record first
+		members, err := listServer(ctx, c, prefix, withTrash)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range members {
+			if t, ok := layout.Of(m.Name); ok {
+				isMissing[t.Root()] = prefix != layout.Threads
+			}
+		}
+	}
+	for root, isCandidate := range isMissing {
+		if !isCandidate {
+			continue
+		}
+		if isOrphan, err := IsOrphan(ctx, c, root); err != nil {
+			return nil, err
+		} else if isOrphan {
+			roots = append(roots, root)
+		}
+	}
+	slices.Sort(roots)
+	return roots, nil
+}
+
+// IsOrphan reports whether the server's thread with this root has parts but no record.
+func IsOrphan(ctx context.Context, c *client.Client, root string) (bool, error) {
+	members, err := Members(ctx, c, root)
+	if errors.Is(err, hawser.ErrPermissionDenied) {
+		return false, nil
+	}
+	return len(members) > 0 && members[0].Name != root, err
+}
+
+// StoreAgents returns the agents of LangGraph's store, one for each of its namespaces. They have no tags.
+func StoreAgents(ctx context.Context, c *client.Client) ([]string, error) {
+	members, err := listServer(ctx, c, layout.Store, withTrash)
+	return Names(members), err
+}
+
+// listServer is like listBelow, but returns no agents if the caller may read none of them.
+func listServer(ctx context.Context, c *client.Client, prefix string, s scope, options ...client.ListOption) ([]Member, error) {
+	members, err := listBelow(ctx, c, prefix, s, options...)
+	if errors.Is(err, hawser.ErrPermissionDenied) {
+		return nil, nil
+	}
+	return members, err
+}
+
+// IsBelow reports whether a name starts with the whole segments of prefix, which may be empty.
+func IsBelow(name, prefix string) bool {
+	prefix = strings.TrimSuffix(prefix, "/")
+	return prefix == "" || name == prefix || strings.HasPrefix(name, prefix+"/")
+}
