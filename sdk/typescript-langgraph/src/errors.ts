@@ -39,6 +39,9 @@ export class CannotResume extends Error {
   }
 }
 
+const removedAdvice =
+  "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
+
 /**
  * Thrown if a run or an update continues from a checkpoint that does not exist. Nothing was saved.
  */
@@ -47,10 +50,8 @@ export class CheckpointGone extends Error {
   override readonly name = "CheckpointGone";
 
   /** @internal */
-  constructor({ thread, ns }: ThreadLocation, id: string) {
+  constructor({ thread, ns }: ThreadLocation, id: string, advice = removedAdvice) {
     const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
-    const advice =
-      "Retention or prune() may have removed it. Choose a checkpoint from getStateHistory(), or omit the checkpoint id";
-    super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
+    super(`${where} has no checkpoint ${id && `${id} `}to continue from. ${advice}`);
   }
 }

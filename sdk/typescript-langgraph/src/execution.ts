@@ -79,6 +79,7 @@ export class Execution {
   askedAt = "";
   #hasNewAnswer = false; // whether this call is the first one to receive an answer from the console
   #hasYielded = false;
+  readonly #purges: number; // the purges of the thread before the call's first read
   #origin = ""; // the checkpoint whose tasks the call continues, if it does not begin with a new checkpoint
   #savesCommand = false; // whether the call begins by saving the writes of a Command
   #expected: string[]; // the ids that the newest checkpoint can have if no other writer has saved one
@@ -87,6 +88,7 @@ export class Execution {
     this.log = log;
     this.run = run;
     this.#expected = [log.newest];
+    this.#purges = log.purges;
   }
 
   /** Records the arguments of the call, which has read its first checkpoint. A resumed call gets the stored arguments instead. */
@@ -193,6 +195,7 @@ export class Execution {
   /** Throws `ConcurrentRun` if the call must yield to another writer. For a subgraph's log, it first loads the thread. */
   async check(log: ThreadLog): Promise<void> {
     if (log.root && (this.isResumed || this.run?.takeover || this.run?.isInDoubt)) await this.log.read("");
+    if (this.log.purges !== this.#purges) throw this.log.purgeError();
     if (this.#hasYielded || this.run?.isSuperseded || (this.isResumed && !this.#expected.includes(this.log.newest)))
       this.giveWay();
   }

@@ -124,7 +124,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
     this.#cipher = cipher;
-    this.#logs = new Recent((name) => new ThreadLog(hawser.agent(name), locationAt(prefix, name) ?? new ThreadLocation("")));
+    this.#logs = new Recent(
+      (name) => new ThreadLog(this.hawser, hawser.agent(name), locationAt(prefix, name) ?? new ThreadLocation("")),
+    );
     const logOf = (name: string) => (locationAt(prefix, name)?.ns === "" ? this.#logs.get(name) : undefined);
     this.#codec = {
       dump: async (value) => this.#seal(await this.#dump(value)),
@@ -339,6 +341,11 @@ export class HawserSaver extends BaseCheckpointSaver {
     if (execution?.isResumed) labels[resumedLabel] = "true";
     const apply: Apply = async (record) => {
       const isNew = !record?.checkpoint;
+      if (parent && (parent <= log.purged || (log.isPurged && !execution)) && !(await log.find(parent))) {
+        const error = log.purgeError();
+        if (checkpoint.id > log.deleted) log.purged = log.deleted = checkpoint.id; // also rejects its writes and descendants
+        throw error;
+      }
       await this.#admit(log, execution, parent, checkpoint.id, follows);
       if (isNew && metadata.source === "input") await this.#admitInput(log);
       const before = await log.find(parent);
@@ -527,7 +534,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       const verdict = filter ? wanted.matchLabels(version.labels) : true;
       if (verdict && !place.isHashed) yield place.thread;
       else if (verdict !== false) {
-        const log = new ThreadLog(this.hawser.agent(agent), place);
+        const log = new ThreadLog(this.hawser, this.hawser.agent(agent), place);
         const record = await log.read("");
         if (record && (verdict || wanted.matches(await this.#metadata(log.place, record)))) yield log.place.thread;
       }
@@ -597,7 +604,7 @@ export class HawserSaver extends BaseCheckpointSaver {
       const { version } = await agent.show();
       const place = locationAt(this.#prefix, name);
       if (!version?.labels[answeredLabel] || !place || place.ns) return;
-      const log = new ThreadLog(agent, place);
+      const log = new ThreadLog(this.hawser, agent, place);
       const record = await log.read("");
       const request = record && (await loadRequest(this.#codec, record).catch((error: CannotResume) => error));
       if (request instanceof CannotResume) await log.decline(version.version, request);

@@ -3,9 +3,9 @@
 
 // The agent that stores the checkpoints of one thread or subgraph, and the queue of changes to it.
 
-import { type Agent, type ClaimOptions, hasCode, type Owned, type Version } from "hawserdb";
+import { type Agent, type ClaimOptions, type Hawser, type HawserError, hasCode, type Owned, type Version } from "hawserdb";
 import { checkOwner, leaseOf, patiently, Remembered } from "hawserdb/adapter";
-import type { CannotResume } from "./errors.js";
+import { type CannotResume, CheckpointGone } from "./errors.js";
 import { maxConflicts } from "./limits.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
 import type { ThreadLocation } from "./location.js";
@@ -17,6 +17,7 @@ import type { Takeover } from "./takeover.js";
 
 const maxCached = 4; // records that are cached per thread
 const maxReason = 170; // characters of a reason that always fit into a label
+const purgedReason = "purged"; // the reason of an error for a version that a purge has removed
 const maxRemoved = 512; // max versions that one call removes
 
 /**
@@ -66,20 +67,29 @@ export class ThreadLog extends Remembered {
    * a smaller id are dropped.
    */
   deleted = "";
+  /** The greatest id before the thread was purged. A checkpoint that continues such an id is rejected. */
+  purged = "";
+  /** The number of purges that have removed a version which this object knew. */
+  purges = 0;
+  /** Whether the last load has found no agent because of a purge. */
+  isPurged = false;
   /** The runs on the thread. A subgraph has none. */
   readonly status = new ThreadStatus();
   /** The takeover by which this process resumes the thread after a crash. */
   takeover: Takeover | undefined;
+  readonly #hawser: Hawser;
   readonly #unclaimed: Agent; // the handle for writes without a claim
   #agent: Agent;
   #last = ""; // the greatest id of any record; it exceeds `newest` if writes arrive before their checkpoint
   #isKnown = false; // whether the cached fields match the newest version
+  #unchecked = 0; // the version for which the check for a purge has failed
   #isCovered = false; // whether this object's last save was of a record other than the newest checkpoint
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
-  constructor(agent: Agent, place: ThreadLocation) {
+  constructor(hawser: Hawser, agent: Agent, place: ThreadLocation) {
     super();
+    this.#hawser = hawser;
     this.place = place;
     this.#unclaimed = this.#agent = agent;
   }
@@ -209,9 +219,10 @@ export class ThreadLog extends Remembered {
 
   /** Applies changes to one record and saves it, retrying after conflicts. */
   async #saveTogether(group: Change[]): Promise<void> {
+    const purges = this.root?.purges ?? 0;
     for (let attempt = 1; ; attempt++) {
       const isDeleted = this.deleted !== "" && this.#agent.head === 0; // reload a deleted thread, because it may have been undeleted since
-      if (!this.#isKnown || isDeleted) await this.#refresh();
+      if (!this.#isKnown || isDeleted) await this.#refresh(attempt > 1);
       const before = await this.find(group[0]?.id as string);
       let record = before;
       for (const change of group) {
@@ -224,8 +235,11 @@ export class ThreadLog extends Remembered {
       }
       if (!record || record === before) return;
       if (this.root) await checkOwner(this.root.#agent);
+      const isFirst = this.head === 0;
       try {
-        return await this.#save(record, group.find((change) => change.tags !== undefined && !change.error)?.tags);
+        await this.#save(record, group.find((change) => change.tags !== undefined && !change.error)?.tags);
+        if (isFirst && this.root) await this.#followPurgedRoot(this.root, purges);
+        return;
       } catch (error) {
         if (!hasCode(error, "conflict") || attempt === maxConflicts) throw error;
         this.#isKnown = false;
@@ -259,6 +273,7 @@ export class ThreadLog extends Remembered {
     const labels = { [idLabel]: record.id, ...labelled(record.labels, current?.labels[asksLabel]) };
     const status = this.status.labels(newest, current?.request);
     await this.#agent.save(state, { contentType, labels: { ...labels, ...status }, tags });
+    this.isPurged = false;
     this.status.onSaved(status);
     this.#remember(record);
     this.newest = newest;
@@ -267,8 +282,52 @@ export class ThreadLog extends Remembered {
     this.size = state.length;
   }
 
+  /** Returns the error of a save that is based on a purged version. */
+  purgeError(): CheckpointGone {
+    return new CheckpointGone(
+      this.place,
+      this.purged,
+      "The thread was purged. Start a new run, which begins with an empty thread",
+    );
+  }
+
+  /**
+   * Purges a new subgraph, and throws `CheckpointGone`, if its thread was purged during the run. The check follows
+   * the subgraph's first save, so that either the purge finds the subgraph or this check finds the purge. `purges` is
+   * the thread's count before the save.
+   */
+  async #followPurgedRoot(root: ThreadLog, purges: number): Promise<void> {
+    const [version, isKnown] = await root.inTurn(async () => [root.head, root.purges !== purges] as const);
+    if (!isKnown && !(version && (await root.#isVersionPurged(version)))) return;
+    await this.#agent.delete({ purge: true });
+    await root.inTurn(() => root.#refresh(true));
+    throw root.purgeError();
+  }
+
+  async #isVersionPurged(version: number): Promise<boolean> {
+    try {
+      const headers = { "If-None-Match": `"${version}"` }; // transfers no state
+      await this.#hawser.call("GET", `state/${this.#agent.name}`, { query: { version }, headers });
+      return false;
+    } catch (error) {
+      if (hasCode(error, "not_found", "version_gone")) return (error as HawserError).reasonCode === purgedReason;
+      throw error;
+    }
+  }
+
+  /** Records a purge if one has removed `version`, which the cached fields describe. A later call repeats a failed check. */
+  async #checkPurge(version: number): Promise<void> {
+    this.#unchecked ||= version;
+    this.#isKnown = false;
+    if (this.#unchecked && (await this.#isVersionPurged(this.#unchecked))) {
+      this.purged = this.deleted = greater(this.deleted, this.#last);
+      this.purges++;
+    }
+    this.#unchecked = 0;
+  }
+
   /** Loads changes by other processes. */
-  async #refresh(): Promise<void> {
+  async #refresh(isAfterConflict = false): Promise<void> {
     const { head } = this.#agent;
     try {
       const state = await patiently(this.#agent, (agent) =>
@@ -276,6 +335,9 @@ export class ThreadLog extends Remembered {
       );
       if (!state) return;
       if (head !== this.#agent.head) this.status.onForeignSave();
+      this.isPurged = false;
+      const isWriting = isAfterConflict || this.status.runs.size > 0; // a new thread may have the name of a purged one
+      await this.#checkPurge(head !== this.#agent.head && isWriting ? head : 0);
       const found = this.#unpack(state);
       this.newest = found.newest;
       this.#last = found.last;
@@ -287,6 +349,8 @@ export class ThreadLog extends Remembered {
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
       if (head !== 0) this.status.onForeignSave();
+      this.isPurged = (error as HawserError).reasonCode === purgedReason;
+      await this.#checkPurge(head);
       this.deleted = greater(this.deleted, this.#last);
       this.newest = this.#last = "";
       this.#records.clear();

@@ -63,6 +63,7 @@ class Run:
         self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
         self._saves_command = False  # whether the run begins by saving the writes of a Command
         self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
+        self._purges = log.purges  # the purges of the thread before the run's first read
         self._ended_tasks: tuple[str, dict[str, str]] = "", {}  # a checkpoint, and the first channel that each task has written
         self._has_open_tasks = False  # whether some task of that checkpoint has not ended
         self.stream: GraphStream | None = None
@@ -105,7 +106,7 @@ class Run:
         """Record the arguments of the run, which has read its first checkpoint. A resumed run gets the stored arguments instead."""
         assert self._loop  # noqa: S101
         loop, takeover, where = self._loop, self._takeover, self._loop.config["configurable"]
-        self._expected = (self._log.newest,)
+        self._expected, self._purges = (self._log.newest,), self._log.purges
         command = loop.input if isinstance(loop.input, Command) else None
         answer, is_addressed = command and command.resume, bool(where.get("checkpoint_id"))
         if loop.input is None and not is_addressed:
@@ -160,9 +161,14 @@ class Run:
         return (log.root or log) is self._log
 
     def check(self, *, refresh: bool = False) -> None:
-        """Raise ConcurrentRun if the run must yield to another writer. ``refresh`` first loads the thread, if that is possible."""
+        """Raise ConcurrentRun if the run must yield to another writer, or CheckpointGone if its thread was purged.
+
+        ``refresh`` first loads the thread, if another writer is possible.
+        """
         if refresh and (self.is_resumed or self.is_takeover or self.is_in_doubt):
             self._log.refresh()
+        if self._log.purges != self._purges:
+            raise self._log.purge_error()
         if self.is_superseded or (self.is_resumed and self._log.newest not in self._expected):
             self.give_way()
 

@@ -19,12 +19,14 @@ from .._tasks.waits import Wait
 from ._interrupts import ASKS, SERVED, without_question
 from ._shown import Shown
 from ._status import LEASE, ThreadRun, ThreadStatus
+from .errors import CheckpointGone
 from .place import Place
 from .record import CARRIES, CONTENT_TYPE, Record, Unpacked, Value, Write, channel_offsets, pack, unpack
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
 EMPTIED = "emptied"  # the label of a version by which a rollback of a thread has emptied a subgraph
+PURGED = "purged"  # the reason of an error for a version that a purge has removed
 RESTORED = "hawser.archive"  # the label of a version that was restored from an archive
 MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
@@ -106,6 +108,12 @@ class CheckpointLog:
         """The greatest id of a record. Writes may come before their checkpoint."""
         self.deleted = ""
         """The greatest id before the thread was deleted. Late writes up to this id are dropped."""
+        self.purged = ""
+        """The greatest id before the thread was purged. A checkpoint that continues such an id is rejected."""
+        self.purges = 0
+        """The number of purges that have removed a version which this log knew."""
+        self.is_purged = False
+        """Whether the last load has found no agent because of a purge."""
         self.size = 0
         """The size of the newest state in bytes."""
         self.status = ThreadStatus()
@@ -114,6 +122,7 @@ class CheckpointLog:
         """The steps of the thread's output stream, if the saver streams."""
         self.is_taken_over = False
         """Whether this process holds the claim by which it resumes the thread after a crash."""
+        self._unchecked = 0  # the version for which the check for a purge has failed
         self._is_covered = False  # whether this log has saved another record after the newest checkpoint
         self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
@@ -209,9 +218,10 @@ class CheckpointLog:
 
     def _repeat(self, group: Sequence[Change], held: HeldWrites | None) -> None:
         """Apply changes to the current record and save it, retrying after conflicts."""
+        purges = self.root.purges if self.root else 0
         for attempt in range(MAX_CONFLICTS):
             if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
-                self.refresh()
+                self.refresh(after_conflict=attempt > 0)
             before = record = self.find(group[0].id)
             for change in group:
                 change.error = None
@@ -226,6 +236,7 @@ class CheckpointLog:
             parent = self.find(record.parent) if held and held.change.id == record.parent == self.newest < record.id else None
             if held and parent and not parent.writes:
                 record = record.carry(held.serialize())
+            is_first = not self.agent.head
             try:
                 self._save(record, next((change.tagging for change in group if change.tagging and not change.error), None))
             except Conflict:
@@ -237,7 +248,46 @@ class CheckpointLog:
                     self._remember(parent.add(record.carried))
                     self._changes.remove(held.change)
                     held.change.is_done = True
+                if is_first and self.root:
+                    self._follow_purged_root(self.root, purges)
                 return
+
+    def _follow_purged_root(self, root: CheckpointLog, purges: int) -> None:
+        """Purge a new subgraph, and raise CheckpointGone, if its thread was purged during the run.
+
+        The check follows the save, so that either the purge finds the subgraph or this check finds the purge.
+        ``purges`` is the thread's count before the save.
+        """
+        with root._lock:
+            version, is_known = root.agent.head, root.purges != purges
+        if is_known or (root.status.runs and version and root._is_version_purged(version)):
+            self.agent.delete(purge=True)
+            self._is_known = False
+            root.refresh()
+            raise self.purge_error()
+
+    def _is_version_purged(self, version: int) -> bool:
+        try:
+            self.agent._load(lambda *_: None, version=version, unless=version)
+        except Unchanged:
+            pass
+        except (NotFound, VersionGone) as error:
+            return error.reason_code == PURGED
+        return False
+
+    def _check_purge(self, version: int) -> None:
+        """Record a purge if one has removed ``version``, which the cached fields describe. A later call repeats a failed check."""
+        self._unchecked, self._is_known = self._unchecked or version, False
+        if self._unchecked and self._is_version_purged(self._unchecked):
+            self.purged = self.deleted = max(self.deleted, self.last)
+            self.purges += 1
+        self._unchecked = 0
+
+    def purge_error(self) -> CheckpointGone:
+        """Return the error of a save that is based on a purged version."""
+        error = CheckpointGone(f"thread {self.place.thread!r} was purged, so a run cannot continue from its checkpoints")
+        error.reason_code, error.advice = PURGED, "Start a new run, which begins with an empty thread"
+        return error
 
     def _resave_newest(self) -> None:
         """Save the newest checkpoint again if this log has saved another record after it."""
@@ -331,11 +381,12 @@ class CheckpointLog:
         hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]
         self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints, tagging=tagging)
         self._offsets = offsets
+        self.is_purged = False
         self.status.on_saved(status)
         self._remember(record)
         self.newest, self.last, self._is_covered = newest, last, record.id != newest
 
-    def refresh(self) -> None:
+    def refresh(self, *, after_conflict: bool = False) -> None:
         """Load the changes of other processes."""
         with self._lock:
             head = self.agent.head
@@ -345,15 +396,20 @@ class CheckpointLog:
                 stored = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
                 return
-            except NotFound:
+            except NotFound as error:
                 if head:
                     self.status.on_foreign_save()
+                self.is_purged = error.reason_code == PURGED
+                self._check_purge(head)
                 self.deleted = max(self.deleted, self.last)
                 self.newest = self.last = ""
                 self._records.clear()
             else:
+                self.is_purged = False
                 if head != self.agent.head:
                     self.status.on_foreign_save()
+                is_writing = after_conflict or self.status.runs  # a new thread may have the name of a purged one
+                self._check_purge(head if head != self.agent.head and is_writing else 0)
                 self.newest, self.last, self.size = stored.newest, stored.last, stored.size
                 self.place = self.place.resolve(stored.place)
                 self._records = {stored.record.id: stored.record}

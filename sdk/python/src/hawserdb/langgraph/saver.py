@@ -328,6 +328,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         def apply(log: CheckpointLog, record: Record | None) -> Record:
             if not is_moved:
+                _reject_purged(log, run, parent, checkpoint["id"])
                 self._admit(log, run, parent, checkpoint["id"], follows=follows)
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
@@ -842,6 +843,13 @@ def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"
     return f"{version:0{DIGITS}}.0" if is_typescript and isinstance(version, int) else version
+
+
+def _reject_purged(log: CheckpointLog, run: Run | None, parent: str, id: str) -> None:  # noqa: A002
+    """Raise CheckpointGone if a checkpoint continues a purged one. Its writes and its descendants are then rejected too."""
+    if parent and (parent <= log.purged or (log.is_purged and not run)) and not log.find(parent):
+        log.purged = log.deleted = max(log.deleted, id)
+        raise log.purge_error()
 
 
 def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
