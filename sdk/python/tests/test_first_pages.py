@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the Python and Go programs of the quickstart and the guides, and checks what the pages promise.
+"""Runs the Python and Go programs of the quickstart and the guides, and the README's Go sample, and checks what the pages promise.
 
 sdk/typescript/test/docs.test.ts does the same for the TypeScript programs.
 """
@@ -159,23 +159,25 @@ def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
             list(pool.map(lambda reader: readers[reader](reader), readers))
 
 
-def check_output(hawser: testing.Server, guide: str, command: list[str], namespace: str) -> None:
-    """Check that the command prints the text blocks of the guide."""
+def check_output(hawser: testing.Server, page: str, command: list[str], namespace: str) -> None:
+    """Check that the command prints the text blocks of the page."""
     done = subprocess.run(command, env=environment(hawser, namespace), stdout=subprocess.PIPE, text=True, timeout=120, check=True)
-    assert done.stdout == "".join(blocks(f"docs/{guide}.md", "text")), guide
+    assert done.stdout == "".join(blocks(page, "text")), page
 
 
 @pytest.mark.parametrize("guide", GUIDES)
 def test_the_python_samples_print_what_the_guide_shows(hawser: testing.Server, guide: str) -> None:
     samples = blocks(f"docs/{guide}.md", "python")
     assert samples
-    check_output(hawser, guide, [sys.executable, "-c", "".join(samples)], f"python-{guide}")
+    check_output(hawser, f"docs/{guide}.md", [sys.executable, "-c", "".join(samples)], f"python-{guide}")
 
 
 def test_the_go_samples_print_what_the_guides_show(hawser: testing.Server, tmp_path: pathlib.Path) -> None:
     """Each sample is the body of a function. The namespace selects the guide whose samples run."""
-    guides = {guide: samples for guide in GUIDES if (samples := blocks(f"docs/{guide}.md", "go"))}
-    assert len(guides) > 5
+    pages = {"readme": "README.md"} | {guide: f"docs/{guide}.md" for guide in GUIDES}
+    guides = {guide: samples for guide, page in pages.items() if (samples := blocks(page, "go"))}
+    assert "readme" in guides
+    assert len(guides) > 6
     lines = ["package main", *(f'import "{path}"' for path in GO_IMPORTS), GO_MAIN]
     lines.append("var samples = map[string][]func(context.Context, *client.Client) error{")
     for guide, samples in guides.items():
@@ -183,4 +185,4 @@ def test_the_go_samples_print_what_the_guides_show(hawser: testing.Server, tmp_p
         lines += [f'"go-{guide}": {{', *functions, "},"]
     executable = compile_go("\n".join([*lines, "}"]), tmp_path)
     for guide in guides:
-        check_output(hawser, guide, [executable], f"go-{guide}")
+        check_output(hawser, pages[guide], [executable], f"go-{guide}")
