@@ -12,6 +12,7 @@ import dataclasses
 import operator
 from typing import TYPE_CHECKING, Annotated, Any, TypedDict
 
+from langchain_core.runnables import RunnableLambda
 from langgraph.config import get_config, get_store
 from langgraph.graph import StateGraph
 from langgraph.store.memory import InMemoryStore
@@ -59,7 +60,7 @@ def configured(cfg):
     cfg["recursion_limit"] = 77
     seen = {"model": len(given.get("model", "")), "is_run": given["__is_for_execution__"], "user": given["user_id"]}
     inner = one_node(lambda _, config: {"seen": {**seen, "limit": config["recursion_limit"]}}).with_config(cfg)
-    return one_node(lambda state, config: inner.invoke(state, config)).with_config(cfg)
+    return one_node(RunnableLambda(lambda state, config: inner.invoke(state, config))).with_config(cfg)
 
 
 def with_store():

@@ -60,8 +60,9 @@ def test_a_factory_gets_the_context_in_its_config_and_only_the_run_stores_it(ser
     names = [info.name for prefix in ("langgraph", "server/threads") for info in hawser.agents(f"{prefix}/{thread}")]
     assert len(names) == 3  # the graph, its subgraph, and the record
     for agent in map(hawser.agent, names):
-        for version in agent.versions():
-            assert SECRET not in f"{agent.load(version.number, as_=bytes)} {version.labels}", agent.name
+        stored = "".join(f"{agent.load(version=each.number, as_=bytes)} {each.labels}" for each in agent.versions())
+        assert "configured" in stored  # the graph's id shows that texts are visible
+        assert SECRET not in stored, agent.name
     assert seen(server, "configured", thread)["model"] == 0
 
 

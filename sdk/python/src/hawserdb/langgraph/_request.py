@@ -170,7 +170,11 @@ def without_unstored(config: Any) -> Any:
     """Return a config without the entries of ``configurable`` that ``UNSTORED`` lists."""
     if not (keys := config["configurable"].get(UNSTORED)):
         return config
-    return {**config, "configurable": {key: value for key, value in config["configurable"].items() if key not in keys}}
+    hidden = {key: value for key, value in config["configurable"].items() if key in keys}
+    configurable = {key: value for key, value in config["configurable"].items() if key not in hidden}
+    # langchain-core copies some entries, such as "model", to the metadata.
+    metadata = {key: value for key, value in (config.get("metadata") or {}).items() if key not in hidden or hidden[key] != value}
+    return {**config, "configurable": configurable, "metadata": metadata}
 
 
 def is_by_id(answer: object) -> bool:
