@@ -13,12 +13,12 @@ import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
 import { Lines, nameOf, Rows } from "hawserdb/records";
+import { healthCheck } from "./compat.js";
 import { currentDelivery, currentStepId } from "./delivery.js";
 import type { Keys, Sealed } from "./keys.js";
 import { expiringWith } from "./metadata.js";
 
 const renewalsAtOnce = 8;
-const healthCheck = "__health_check__"; // begins the name of a stream without payloads, which a process without keys may read
 
 type Chunk = Uint8Array | Sealed;
 type Page = (Chunk | null)[];
