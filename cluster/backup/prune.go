@@ -135,7 +135,7 @@ func (s *Schedule) pruneArchives(ctx context.Context, l listing, before time.Tim
 	}
 	removed, left, err := backupstore.Prune{
 		Before: before, Span: maxPruneIntervals * s.cfg.Every, MinBytes: minBytes, Gap: maxGapIntervals * s.cfg.Every,
-		Check: func(f backupstore.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
+		Check: func(f backupstore.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) }, Secrets: secrets,
 	}.In(ctx, s.cfg.To, l.past)
 	if removed > 0 {
 		s.removed = time.Now()

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/internal/storage/iofault"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -24,6 +25,8 @@ const (
 	// valid archives.
 	maxChecked = 10
 )
+
+var errCopies = errors.New("the others are copies of the same archives")
 
 // Prune is a policy for removing old archives. It never removes all archives based on dates alone,
 // because any clock can be wrong.
@@ -43,11 +46,16 @@ type Prune struct {
 	// byte. Prune sets thorough when few archives will remain. If the error is an [iofault.Error],
 	// the archive's validity is unknown, and Prune removes nothing.
 	Check func(f File, thorough bool) error
+	// Secrets decrypt the headers by which Prune recognizes the copy that a purge has written.
+	Secrets encryption.Secrets
 }
 
 // In removes expired archives from place, oldest first. It keeps the three newest valid archives
 // and everything newer. The files must belong to one cluster, be sorted newest first, and have no
 // future dates. The result left counts the expired archives that were kept only because of Span.
+//
+// An archive and the copy that a purge has written count as one archive. If In keeps one of these
+// files, it keeps both, because the purge is about to remove the original.
 func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left int, err error) {
 	young := slices.IndexFunc(files, func(f File) bool { return f.At.Before(p.Before) })
 	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
@@ -56,11 +64,14 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 	if young < 0 || young == len(files) || len(files) <= MinKept {
 		return 0, 0, nil
 	}
-	stay, err := p.spare(files, young < maxChecked)
+	stay, err := p.spare(ctx, place, files, young < maxChecked)
 	if err != nil {
 		return 0, 0, err
 	}
 	old := files[max(young, stay):]
+	if kept := len(files) - len(old); kept > 0 && len(old) > 0 && p.isSameArchive(ctx, place, files[kept-1], old[0]) {
+		old = old[1:]
+	}
 	var oldest time.Time // start time of the first archive that was removed; a failed removal does not set it, so it cannot prevent later removals
 	var freed int64
 	for i, f := range slices.Backward(old) {
@@ -83,22 +94,40 @@ func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left
 
 // spare returns the number of files, counted from the newest, that must be kept so that MinKept
 // valid archives remain.
-func (p Prune) spare(files []File, thorough bool) (int, error) {
-	var faults []error
+func (p Prune) spare(ctx context.Context, place Place, files []File, thorough bool) (int, error) {
+	var fault error   // of the first invalid file
+	var previous File // the last valid file
+	valid := 0
 	for i, f := range files {
 		if i == maxChecked {
-			return 0, fmt.Errorf("old archives were not removed, because fewer than %d of the newest %d are valid: %w", MinKept, maxChecked, faults[0])
+			return 0, fmt.Errorf("old archives were not removed, because fewer than %d of the newest %d are valid: %w", MinKept, maxChecked, cmp.Or(fault, errCopies))
 		}
 		if err := p.Check(f, thorough); iofault.Is(err) {
 			return 0, fmt.Errorf("old archives were not removed, because a newer archive could not be read: %w", err)
 		} else if err != nil {
-			faults = append(faults, err)
+			fault = cmp.Or(fault, err)
+			continue
 		}
-		if i+1-len(faults) == MinKept {
+		if valid == 0 || !p.isSameArchive(ctx, place, previous, f) {
+			valid++
+		}
+		if previous = f; valid == MinKept {
 			return i + 1, nil
 		}
 	}
 	return len(files), nil
+}
+
+// isSameArchive reports whether two files may be an archive and its copy from [Purge.In], which has
+// the same header and an adjacent name. It returns true if it cannot read a header, so that more
+// files stay.
+func (p Prune) isSameArchive(ctx context.Context, place Place, newer, older File) bool {
+	if newer.At.Sub(older.At) > time.Second {
+		return false
+	}
+	a, errNewer := ArchiveHeader(ctx, place, newer, p.Secrets)
+	b, errOlder := ArchiveHeader(ctx, place, older, p.Secrets)
+	return errNewer != nil || errOlder != nil || a == b
 }
 
 // PruneIncrements removes old increments of a cluster, oldest first. It removes those that are
