@@ -54,7 +54,8 @@ auth = Auth()
 
 
 @auth.authenticate
-async def authenticate(authorization):
+async def authenticate(authorization, headers):
+    authorization = authorization or headers.get(b"badge", b"").decode()
     assert authorization
     return {"identity": authorization.partition(":")[0], "permissions": ["read"]}
 
@@ -157,8 +158,15 @@ async def on_webhook(request):
     return JSONResponse({"thread_id": thread["thread_id"], "link": request.url_for("on_webhook").path})
 
 
+async def on_badge(request):
+    """Call the server with credentials in a header of the project's choice."""
+    response = await get_client(headers={"badge": request.query_params["badge"]}).http.client.post("/threads")
+    return JSONResponse(response.status_code)
+
+
 site = Starlette(
     routes=[
+        Route("/badge", on_badge),
         Route("/webhook", on_webhook, methods=["POST"]),
         Mount("/", routes=[Route("/{page:path}", lambda _: JSONResponse("a page"))]),
     ],

@@ -144,6 +144,10 @@ def test_a_public_route_calls_the_server(site):
     assert site.http.get("/api/any/page").json() == "a page"
 
 
+def test_a_client_with_any_header_of_the_project_is_authenticated(site):
+    assert [site.http.get("/api/badge", params={"badge": badge}).json() for badge in ("ada", "")] == [200, 401]
+
+
 def test_auth_first_gives_the_middleware_the_user(site):
     assert site.http.post("/api/threads", headers=ADA).headers["user"] == "ada"
     assert "user" not in site.http.post("/api/threads").headers
@@ -175,6 +179,13 @@ def test_the_prefix_and_disabled_routes(site):
 )
 def test_the_selection_of_headers(includes, excludes, expected):
     assert list(select_headers(Headers({"X-A": "1", "x-api-key": "2", "cookie": "3"}), includes, excludes)) == expected
+
+
+def test_a_header_cannot_set_or_hide_a_key_of_the_server(api):
+    assert select_headers(Headers({"thread_id": "a", "thread_tags": "b", "team_id": "c"}), ["*"], None) == {"team_id": "c"}
+    configurable = {"thread_id": "a", "__hawser_unstored": ["thread_id"]}  # as RemoteGraph forwards headers
+    body = {"assistant_id": "chat", "input": say("hi"), "config": {"configurable": configurable}}
+    assert api.http.post("/runs/wait", json=body, headers=ADA).json()["messages"][-1]["content"] == "re: hi"
 
 
 def test_the_configuration_selects_the_headers(site):

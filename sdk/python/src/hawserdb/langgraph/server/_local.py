@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import contextvars
 import os
+import re
 import types
 from collections.abc import Callable, Iterator, Mapping
 
@@ -19,6 +20,10 @@ from ._auth import Caller
 
 CALLER = "hawserdb.caller"  # the key in the scope of a local request; the value None means that it must be authenticated
 DEFAULT_KEYS = ("LANGGRAPH_API_KEY", "LANGSMITH_API_KEY", "LANGCHAIN_API_KEY")  # every client sends the first one that is set
+AUTOMATIC_HEADERS = re.compile(  # the headers that clients and tracing libraries add
+    "host|accept|accept-encoding|connection|user-agent|content-(type|length)|cache-control|last-event-id|prefer|x-api-key"
+    "|baggage|traceparent|tracestate|(langsmith|sentry)-trace|x-datadog-.*"
+)
 run_caller = contextvars.ContextVar[Caller | None]("run_caller", default=None)
 check_run = contextvars.ContextVar[Callable[[], None]]("check_run", default=lambda: None)
 """Raises OwnershipLost in the code of a graph whose attempt was cancelled or has lost its claims."""
@@ -36,9 +41,9 @@ def acting_as(caller: Caller | None) -> Iterator[None]:
 
 
 def _has_credentials(headers: Headers) -> bool:
-    """Report whether the project has given credentials to a client."""
+    """Report whether the project has given a key or a header to a client. ``authenticate`` can read any header."""
     defaults = {os.environ.get(name, "").strip().strip("\"'") for name in DEFAULT_KEYS}
-    return "authorization" in headers or "cookie" in headers or headers.get("x-api-key", "") not in {"", *defaults}
+    return headers.get("x-api-key", "") not in {"", *defaults} or not all(map(AUTOMATIC_HEADERS.fullmatch, headers))
 
 
 class LocalApp:
