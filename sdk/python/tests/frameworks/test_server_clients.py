@@ -193,6 +193,9 @@ def test_lost_events_give_a_gap(server, sdk, thread):
     parts = sdk.threads.join_stream(thread, last_event_id=first.id, stream_mode="lifecycle")
     assert events([next(parts), next(parts)]) == ["gap", "metadata"]
     parts.close()
+    for channels, expected in ((["lifecycle", "custom:hawser.gap"], "custom"), (["lifecycle", "custom"], "lifecycle")):
+        with server.http.stream("POST", f"/threads/{thread}/stream/events", json={"channels": channels, "since": 0}) as response:
+            assert next(line for line in response.iter_lines() if line.startswith("event:")) == f"event: {expected}"
 
 
 def test_a_lost_large_event_gives_a_gap(server, sdk, thread):

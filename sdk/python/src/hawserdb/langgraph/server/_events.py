@@ -57,8 +57,13 @@ class Event(NamedTuple):
 
 
 def gap(run_id: str, seq: int) -> Event:
-    """Return the event that replaces lost events up to a seq. Only the run protocol has such an event."""
+    """Return the event that replaces lost events up to a seq."""
     return Event(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
+
+
+def is_takeover(event: Event) -> bool:
+    """Report whether an event starts a later attempt of a run. A killed worker loses its last batch, whose steps may be saved."""
+    return event.mode == START and json.loads(event.text)["attempt"] > 1
 
 
 def _common_ends(old: str, new: str) -> tuple[int, int]:

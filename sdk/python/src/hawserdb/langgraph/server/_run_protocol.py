@@ -17,7 +17,7 @@ from starlette.responses import Response
 from . import _runs, _state
 from ._admission import CREATE, MODES, Admission, Admitted
 from ._backend import Call
-from ._events import END, GAP, START, UNTRACKED, Event, gap
+from ._events import END, GAP, START, UNTRACKED, Event, gap, is_takeover
 from ._feed import Feed, final_values, open_seq, with_interrupts
 from ._response import JSON, SSE, OpenResponse, frame, json_response
 from ._run_parts import COMMAND
@@ -92,8 +92,8 @@ class _Framer:
         """Return the frame of an event, which can be empty."""
         if event.seq <= self._since:
             return ""
-        if event.mode == START and self._reports_takeovers and json.loads(event.text)["attempt"] > 1:
-            event = gap(event.run_id, event.seq)  # a killed worker loses its last batch, whose steps may be saved
+        if self._reports_takeovers and is_takeover(event):
+            event = gap(event.run_id, event.seq)
         if event.mode == GAP:
             was_in_gap, self._is_in_gap = self._is_in_gap, True
             return "" if was_in_gap else frame(GAP, event.text, event.seq)

@@ -16,7 +16,7 @@ from starlette.responses import Response
 from ._admission import COMMAND, CREATE, Admission
 from ._auth import Filter
 from ._backend import Call
-from ._events import END, END_NUMBER, SPAN, START, Event
+from ._events import END, END_NUMBER, GAP, SPAN, START, Event, gap, is_takeover
 from ._feed import Feed, open_seq
 from ._response import SSE, OpenResponse, frame
 from ._saver import is_by_id
@@ -29,6 +29,7 @@ RUN_START: Fields = {**SHARED, "assistant_id": str, "input": object, "multitaskS
 ANSWER: Fields = {"interrupt_id": str, "namespace": [str], "response": object}  # the id alone identifies an interrupt
 RESPOND: Fields = {**SHARED, **ANSWER, **pick(COMMAND, ("update", "goto")), "responses": [dict]}
 CHANNELS = {"values", "updates", "messages", "tools", "lifecycle", "input", "checkpoints", "tasks", "custom"}
+GAP_NAME = "hawser.gap"  # the protocol has no event for a gap, so a reader must name this custom channel
 # A client watches these channels on a second connection, which it does not synchronize with its commands and other events.
 # Python's client takes a replayed end for the end of the run that it is starting, and stops reading at an interrupt.
 WATCHER, WATCHER_DELAY = {"lifecycle", "input"}, 0.25  # seconds
@@ -84,12 +85,18 @@ async def _frames(call: Call, thread: Json, allowed: Filter) -> AsyncGenerator[s
             since = min(since, SPAN * thread["ended"][-1]["first_attempt"])
     async with contextlib.aclosing(Feed(call, thread, allowed, modes.__contains__).of_thread(since)) as batches:
         async for batch in batches:
-            events = [
-                each for event in batch for each in translator.translate(event) if each.seq > since and _matches(each, options)
-            ]
+            events = [each for event in batch for each in _selected(event, translator, options) if each.seq > since]
             if modes == WATCHER and any(event.mode == "input.requested" for event in events):
                 await asyncio.sleep(WATCHER_DELAY)
             yield "".join(map(_frame, events))
+
+
+def _selected(event: Event, translator: _Translator, options: Json) -> Iterator[Event]:
+    """Yield the events that a subscription receives for a stored event. A gap concerns all namespaces."""
+    if f"custom:{GAP_NAME}" in options["channels"] and (event.mode == GAP or is_takeover(event)):
+        payload = json.loads(gap(event.run_id, event.seq).text)
+        yield _derived(event, "custom", {"name": GAP_NAME, "payload": payload})
+    yield from (each for each in translator.translate(event) if _matches(each, options))
 
 
 def _matches(event: Event, options: Json) -> bool:
