@@ -14,7 +14,7 @@ import contextlib
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from ... import AgentInfo
+from ..._base.version import AgentInfo
 from ...errors import Conflict
 from ._index import ALL_VALUES
 
