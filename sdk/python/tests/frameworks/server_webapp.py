@@ -167,6 +167,7 @@ async def on_badge(request):
 site = Starlette(
     routes=[
         Route("/badge", on_badge),
+        Mount("/runs", routes=[Route("/{job}/stream", lambda _: JSONResponse("a job"))]),
         Route("/webhook", on_webhook, methods=["POST"]),
         Mount("/", routes=[Route("/{page:path}", lambda _: JSONResponse("a page"))]),
     ],

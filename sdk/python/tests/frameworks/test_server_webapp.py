@@ -97,6 +97,11 @@ def test_only_an_exact_route_replaces_a_route_of_the_server(api):
     ]
 
 
+def test_a_route_that_the_server_has_added_does_not_hide_a_mount(site):
+    assert site.http.get("/api/runs/7/stream").json() == "a job"
+    assert site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401  # the site's pages hide nothing
+
+
 def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan(api):
     api.http.post("/notes/a", json={"text": "hi"}, headers=ADA).raise_for_status()
     ada, bob = (api.deployment.client(api, Authorization=name).store for name in ("ada", "bob"))

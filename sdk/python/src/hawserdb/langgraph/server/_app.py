@@ -29,11 +29,11 @@ from ._dispatch import HEALTH, dispatch, dispatch_other, on_error, route_path
 from ._exits import catch_exits_of_tasks
 from ._guard import Guard
 from ._local import CALLER, LocalApp, acting_as
-from ._own_app import OwnMiddleware, replaces
+from ._own_app import OwnMiddleware, replaces, serves
 from ._project import Project
 from ._records import log
 from ._response import error_response, json_response
-from ._routes import ROUTES
+from ._routes import ADDED_ROUTES, ROUTES
 from ._startup import log_notes, record_project
 from ._sweeper import sweep
 from ._tasks import background
@@ -46,10 +46,15 @@ LAST_EVENTS = 0.5  # seconds in which readers receive the last events of a drain
 
 
 class _Route(Route):
+    yields_to: Starlette | None = None
+    """The application whose routes have precedence."""
+
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         """Treat another method like another path, so that the request is authenticated and can reach ``http.app``."""
         match, child = super().matches(scope)
-        return (match, child) if match is Match.FULL else (Match.NONE, {})
+        if match is not Match.FULL or (self.yields_to and serves(self.yields_to, scope["method"], route_path(scope))):
+            return Match.NONE, {}
+        return match, child
 
 
 class _DisabledRoute(_Route):
@@ -134,7 +139,9 @@ def _routes(backend: Backend) -> Iterator[Route]:
             log.warning("http.app replaces the route %s %s, so no authorization handler guards it", row.method, row.path)
             continue
         kind = _DisabledRoute if row.group in project.http.disabled else _Route
-        yield kind(row.path, functools.partial(dispatch, backend, row), methods=[row.method])
+        route = kind(row.path, functools.partial(dispatch, backend, row), methods=[row.method])
+        route.yields_to = project.app if (row.method, row.path) in ADDED_ROUTES else None
+        yield route
 
 
 async def _health(backend: Backend, _: Request) -> Response:

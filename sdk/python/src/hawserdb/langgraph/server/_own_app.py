@@ -113,6 +113,13 @@ def _matches(route: BaseRoute, method: str, segments: list[str]) -> bool:
     return route.matches(scope)[0] is Match.FULL
 
 
+def serves(app: Starlette, method: str, path: str) -> bool:
+    """Report whether an application has a route or a mount for a request. One that matches any first segment does not count."""
+    segments = path.split("/")
+    other = ["", OTHER_SEGMENT, *segments[2:]]
+    return any(_matches(route, method, segments) and not _matches(route, method, other) for route in app.routes)
+
+
 def replaces(app: Starlette, method: str, path: str) -> bool:
     """Report whether an application has a route for exactly this path. A mount or a wider pattern does not count.
 

@@ -17,6 +17,8 @@ from ._wire import Fields, Json
 ANY_USER = ""  # the permission of a route that reads no record
 THREAD, ASSISTANT, CRON = "/threads/{thread_id}", "/assistants/{assistant_id}", "/runs/crons/{cron_id}"
 RUN = THREAD + "/runs/{run_id}"
+# Release 0.4.0 passed these requests to http.app, whose mounts and patterns therefore keep their precedence.
+ADDED_ROUTES = {("GET", "/runs/{run_id}/stream"), ("PATCH", THREAD + "/state")}
 
 
 class Row(NamedTuple):
