@@ -6,15 +6,19 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import operator
 import os
 import pathlib
 from typing import Annotated, TypedDict
 
 import server_graphs
+from langgraph import channels
 from langgraph.channels import UntrackedValue
-from langgraph.graph import MessagesState
+from langgraph.channels.delta import DeltaChannel
+from langgraph.graph import MessagesState, StateGraph, add_messages
 from langgraph.types import Send, interrupt
+from pydantic import create_model
 from server_graphs import Order, pay, sequence, write
 
 from hawserdb import Unavailable
@@ -27,6 +31,16 @@ def confirm(_):
 mail = sequence(MessagesState, confirm)
 transfer = sequence(Order, write, pay)
 draft, nested, trip, nested_trip = server_graphs.draft, server_graphs.nested, server_graphs.trip, server_graphs.nested_trip
+
+
+def trip_with(channel):
+    """Return the graph ``trip`` with another channel for its messages."""
+    state = create_model("Trip", messages=(Annotated[list, channel], []), budget=(int, 0))
+    return sequence(state, ("plan", lambda trip: server_graphs.plan(trip)), ("book", lambda trip: server_graphs.book(trip)))
+
+
+delta_trip = trip_with(DeltaChannel(lambda messages, writes: functools.reduce(add_messages, writes, messages)))
+transcript_trip = trip_with(getattr(channels, "TranscriptChannel", add_messages))  # LangGraph 1.2 has no transcripts
 
 
 class Session(TypedDict, total=False):
@@ -72,6 +86,38 @@ sent_session = sequence(Session, open_session).add_node(fail_once)
 sent_session.add_conditional_edges("open_session", lambda state: Send("fail_once", state))
 
 
+def extend_session(state: Session):
+    state["value"].append("changed")
+    return {"seen": []}
+
+
+class Visible(TypedDict, total=False):
+    name: str
+    given: object
+    seen: Annotated[list, operator.add]
+
+
+private_session = StateGraph(Session, output_schema=Visible).add_sequence([open_session, use_session])
+subagent = private_session.set_entry_point("open_session").compile()
+
+
+async def delegate(state: Visible, config):
+    result = await subagent.ainvoke(state)
+    await fail_once(state, config)
+    return {"seen": result["seen"]}
+
+
+async def ask_and_fail(state: Session, config):
+    interrupt("key?")
+    await fail_once(state, config)
+
+
+given_session = sequence(Session, fail_once, use_session)
+changed_session = sequence(Session, extend_session, fail_once, use_session)
+asking_session = sequence(Session, ask_and_fail, use_session)
+finished_session = sequence(Visible, delegate)
+
+
 async def hold(state: Order):
     """Wait while a file exists, and record any exception."""
     try:
@@ -83,4 +129,14 @@ async def hold(state: Order):
     return {"draft": "finished"}
 
 
+def report(state: Session):
+    return {"seen": [state.get("value"), os.getpid()]}
+
+
+async def wait(state: Session):
+    await hold(state)
+
+
 slow = sequence(Order, hold)
+held_session = sequence(Session, open_session, wait, report)
+held_send = sequence(Session, wait).add_node(report).add_conditional_edges("wait", lambda _: Send("report", {"value": "walrus"}))

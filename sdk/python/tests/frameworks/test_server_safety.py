@@ -72,6 +72,20 @@ def test_a_run_from_a_checkpoint_without_a_breakpoint_repeats_its_nodes(server):
     assert len(chat.payments) == 2
 
 
+@pytest.mark.parametrize("durability", ["sync", "exit"])
+def test_time_travel_to_a_breakpoint_keeps_its_edits(server, durability):
+    chat = Chat(server, "transfer")
+    chat.run({"name": chat.id}, interrupt_before=["pay"], durability=durability)
+    stop = chat.state()["checkpoint"]
+    chat.run(durability=durability)
+    fork = chat.sdk.threads.update_state(chat.id, {"answers": ["forked"]}, checkpoint=stop)["checkpoint"]
+    chat.run(checkpoint=fork, durability=durability)
+    chat.run(checkpoint=stop, command={"update": {"answers": ["updated"]}}, durability=durability)
+    assert chat.state()["next"] == ["pay"]
+    chat.run(durability=durability)
+    assert chat.payments == ["[]", "['forked']", "['updated']"]
+
+
 @pytest.mark.parametrize("graph", ["draft", "nested"])
 def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
     chat = Chat(server, graph)
@@ -83,11 +97,11 @@ def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
     assert error_of(chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")) == "UnusedAnswer"
 
 
-@pytest.mark.parametrize("graph", ["trip", "nested_trip"])
+@pytest.mark.parametrize("graph", ["trip", "nested_trip", "delta_trip", "transcript_trip"])
 def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
     chat = Chat(server, graph)
     chat.run(say("a"), durability="exit")
-    assert len(chat.sdk.threads.get_history(chat.id)) == 1
+    assert len(chat.sdk.threads.get_history(chat.id)) == (2 if graph == "delta_trip" else 1)  # deltas follow an empty checkpoint
     assert error_of(chat.run(say("bad result"), durability="exit")) == "ValidationError"
     assert chat.read_everything() == ["a", *TURN, "bad result"]
     [question] = chat.run(say("ask"), durability="exit")["__interrupt__"]
@@ -95,8 +109,9 @@ def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
     assert texts(chat.answer({question["id"]: "yes"}, durability="exit")) == ["a", *TURN, "bad result", "ask", *TURN]
 
 
-def test_a_rejected_last_result_does_not_take_its_run_with_it(server):
-    chat = Chat(server, "trip")
+@pytest.mark.parametrize("graph", ["trip", "delta_trip", "transcript_trip"])
+def test_a_rejected_last_result_does_not_take_its_run_with_it(server, graph):
+    chat = Chat(server, graph)
     chat.run(say("bad end"), durability="exit")
     assert texts(chat.run(say("a"), durability="exit")) == ["bad end", "planned", "a", *TURN]
 
@@ -116,6 +131,48 @@ def test_another_attempt_fails_without_any_other_untracked_value(server, graph):
     saved = HawserSaver(server.deployment.hawser).list({"configurable": {"thread_id": chat.id}})
     assert "walrus" not in str([each.checkpoint.get("hawser_untracked") for each in saved])
     assert chat.run()["seen"] == ([] if graph == "sent_session" else [None])  # as plain LangGraph continues after a crash
+
+
+def test_another_attempt_takes_an_untracked_value_from_its_request(server):
+    chat = Chat(server, "given_session")
+    assert chat.run({"name": chat.id, "value": {"keys": ["walrus"]}})["seen"] == [{"keys": ["walrus"]}]
+    chat = Chat(server, "asking_session")
+    chat.ask()
+    assert chat.run(command={"resume": "yes", "update": {"value": "walrus"}})["seen"] == ["walrus"]
+    chat = Chat(server, "changed_session")
+    assert error_of(chat.run({"name": chat.id, "value": ["walrus"]})) == "UntrackedValueLost"
+
+
+def test_another_attempt_needs_no_private_value_of_a_finished_subagent(server):
+    chat = Chat(server, "finished_session")
+    assert chat.run({"name": chat.id, "given": "walrus"})["seen"] == ["walrus"]
+    assert (server.deployment.folder / f"failed-{chat.id}").exists()
+
+
+@pytest.mark.full
+def test_a_shutdown_stops_a_run_unless_it_would_lose_a_value(hawser, tmp_path):
+    graphs = {name: f"server_safety:{name}" for name in ("held_session", "held_send")}
+    with Deployment(tmp_path, hawser, graphs=graphs) as deployment:
+        old, runs = deployment.start("--ttl", "30", "--grace", "300"), []
+        cases = [
+            ("held_session", 2, "sync"),
+            ("held_session", 2, "exit"),
+            ("held_session", "walrus", "sync"),
+            ("held_send", 0, "sync"),
+        ]
+        for graph, given, durability in cases:
+            thread, hold = old.sdk.threads.create()["thread_id"], deployment.hold()
+            run = old.sdk.runs.create(thread, graph, input={"name": hold.text, "given": given}, durability=durability)
+            hold.await_workers()
+            runs.append((run, hold))
+        old.terminate()
+        until(lambda: old.http.get("/ok").status_code == 503)
+        for _, hold in runs:
+            hold.release()
+        old.wait(120)
+        new = deployment.start("--ttl", "30")
+        seen = [new.sdk.runs.join(run["thread_id"], run["run_id"]).get("seen") for run, _ in runs]
+        assert seen == [[2, new.pid], [2, new.pid], ["walrus", old.pid], ["walrus", old.pid]]
 
 
 @pytest.mark.full

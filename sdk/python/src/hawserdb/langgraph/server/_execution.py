@@ -120,7 +120,7 @@ class Execution:
 
     async def _stream(self, delivery: Delivery) -> Result:
         stops_again = not self.continues and await returns_to_breakpoint(self.backend.saver, self.thread, self.run["request"])
-        untracked = Untracked(self.run["run_id"], self.entry["attempt"])
+        untracked = Untracked(self.run["run_id"], self.entry["attempt"], self.run["request"])
         served_run.set(ServedRun(self.run["thread_id"], self.backend.draining.is_set, delivery, untracked, stops_again))
         result, is_noted = Result({"status": "success"}, is_idle=True), self.continues and "has_unused_answer" in self.entry
         async with contextlib.aclosing(invoke(self.backend, self.run, self.caller, continues=self.continues)) as parts:

@@ -16,7 +16,7 @@ from ._wire import Json
 
 def keep_last_valid(steps: Steps) -> None:
     """Make a graph save the checkpoint before a step whose result a state class rejects. A valid run saves nothing more."""
-    if not steps.can_save_later or not (models := steps.models()):
+    if not steps.saves_only_at_exit or not (models := steps.models()):
         return
     save_previous: Callable[[], None] | None = None
 

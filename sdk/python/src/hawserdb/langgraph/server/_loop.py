@@ -20,7 +20,7 @@ from langgraph.pregel import Pregel
 from pydantic import BaseModel
 
 from ._wire import Json
-from .compat import PUT_CHECKPOINT, LoopHook
+from .compat import PUT_CHECKPOINT, SNAPSHOTS, LoopHook
 
 Writes = Sequence[tuple[str, Any]]
 
@@ -38,9 +38,15 @@ class Steps:
         return self._ref()
 
     @property
-    def can_save_later(self) -> bool:
-        """Whether the graph saves only its last checkpoint, and a checkpoint contains each of its values in full."""
-        return self._loop.durability == "exit" and not any(isinstance(spec, DeltaChannel) for spec in self._loop.specs.values())
+    def saves_only_at_exit(self) -> bool:
+        """Whether the graph saves only its last checkpoint."""
+        return bool(self._loop.durability == "exit")
+
+    @property
+    def outputs(self) -> set[str]:
+        """The names of the channels that the graph returns."""
+        keys = self._loop.output_keys
+        return {keys} if isinstance(keys, str) else set(keys)
 
     def values(self, names: Sequence[str] | set[str]) -> Json:
         """Return the present values of channels, as far as they have one."""
@@ -71,15 +77,17 @@ class Steps:
 
         LoopHook(self._loop, PUT_CHECKPOINT, put)
 
-    def on_continue(self, checkpoint_id: str, prepare: Callable[[], None]) -> None:
-        """Call a function before the step that follows a stored checkpoint. A graph with new input has no such step."""
+    def on_continue(self, checkpoint_id: str, around: Callable[[Callable[[], bool]], bool]) -> None:
+        """Wrap the planning of the step that follows a stored checkpoint. A graph with new input has no such step.
+
+        The argument of ``around`` plans the step, and reports whether nodes will run.
+        """
         awaited = {checkpoint_id}
 
         def tick(proceed: Callable[[], bool]) -> bool:
-            if self._loop.checkpoint["id"] in awaited:
-                prepare()
+            is_awaited = self._loop.checkpoint["id"] in awaited
             awaited.clear()
-            return proceed()
+            return around(proceed) if is_awaited else proceed()
 
         LoopHook(self._loop, "tick", tick)
 
@@ -92,9 +100,12 @@ class Steps:
             loop = self._loop
             present = loop.checkpoint, loop.channels, loop.updated_channels
             loop.checkpoint, loop.channels, loop.updated_channels = earlier
+            deltas = [name for name, spec in loop.specs.items() if isinstance(spec, DeltaChannel)]
+            getattr(loop, SNAPSHOTS).update(deltas)  # the writes of the earlier steps are not saved
             try:
                 getattr(loop, PUT_CHECKPOINT)(loop.checkpoint_metadata)
             finally:
+                getattr(loop, SNAPSHOTS).update(deltas)  # the last checkpoint would otherwise rely on writes before this one
                 loop.checkpoint, loop.channels, loop.updated_channels = present
 
         return save

@@ -90,7 +90,7 @@ class ServerSaver(HawserSaver):
             return saved
         scope, steps = scope_of(loop.config), _follow(run, loop)
         if not config["configurable"].get("checkpoint_ns"):
-            drain_only_root(loop.ref(), run.is_stopping)
+            drain_only_root(loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps))
             if run.stops_again and saved and scope:
                 scope.progress.stops_after = saved.metadata["step"] + 1  # labels the fork, so that a takeover stops too
                 loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)

@@ -23,13 +23,14 @@ SDK = Release("LangGraph's SDK", "langgraph-sdk", "0.4.17", oldest="0.4.17")
 IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were written for LangGraph's server read this key
 NO_WRITES = "__no_writes__"  # a channel whose value LangGraph saves, and otherwise ignores
 PUT_CHECKPOINT = "_put_checkpoint"  # the method with which a loop creates and saves a checkpoint
+SNAPSHOTS = "_delta_channels_forced_snapshot"  # the delta channels that a loop's next saved checkpoint contains in full
 UNTRACKED_CACHES = {"_blob_payloads"}  # Deep Agents reads the values of this channel from its backend again
 
 LANGGRAPH.refuse_newer()
 
 _LOOP, _NODE = "langgraph.pregel._loop.PregelLoop", "langgraph.pregel._read.PregelNode"
 _LANGGRAPH_PARTS = {
-    **{f"{_LOOP}.{name}": "" for name in ("channels", "tasks", "tick.control")},
+    **{f"{_LOOP}.{name}": "" for name in ("channels", "output_keys", "tasks", "tick.control", SNAPSHOTS)},
     **{f"{_LOOP}.{name}": "" for name in ("put_writes", PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")},
     "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
@@ -39,7 +40,6 @@ _LANGGRAPH_PARTS = {
 }
 
 with LANGGRAPH.checked(_LANGGRAPH_PARTS):
-    from langgraph.channels import UntrackedValue
     from langgraph.pregel import Pregel
     from langgraph.pregel._loop import PregelLoop
     from langgraph.runtime import RunControl, Runtime
@@ -156,24 +156,23 @@ class LoopHook:
 
 
 class _RootControl(RunControl):
-    """Drains one graph, unless a new process would lack one of its values."""
+    """Drains one graph."""
 
-    def __init__(self, loop: Any, is_stopping: Callable[[], bool]) -> None:
+    def __init__(self, shared: RunControl | None, must_stop: Callable[[], bool]) -> None:
         super().__init__()
-        self.loop, self.shared, self.is_stopping = weakref.proxy(loop), loop.control, is_stopping
+        self.shared, self.must_stop = shared, must_stop
 
     @property
     def drain_requested(self) -> bool:
         """Whether the graph must stop before its next step."""
         if self.shared and self.shared.drain_requested:  # a node has asked for it
             return True
-        untracked = (channel for channel in self.loop.channels.values() if isinstance(channel, UntrackedValue))
-        return self.is_stopping() and not any(channel.is_available() for channel in untracked)
+        return self.must_stop()
 
 
-def drain_only_root(loop: Any, is_stopping: Callable[[], bool]) -> None:
+def drain_only_root(loop: Any, must_stop: Callable[[], bool]) -> None:
     """Give a root graph its own control. Subgraphs inherit the run's control, and raise their drain in the calling node."""
-    loop.control = _RootControl(loop, is_stopping)
+    loop.control = _RootControl(loop.control, must_stop)
 
 
 def next_interrupt_id(loop: Any, task_id: str, answers: int) -> str | None:
