@@ -55,6 +55,21 @@ def test_a_second_tab_does_not_pass_a_breakpoint_again(server, stop, is_edited):
         assert (chat.state()["next"], chat.sdk.threads.get(chat.id)["status"]) == (["pay"], "interrupted")
 
 
+@pytest.mark.parametrize("origin", ["copy", "0.4.0"])
+def test_an_inherited_breakpoint_is_passed_once(server, origin):
+    chat = Chat(server, "transfer")
+    chat.run({"name": chat.id}, interrupt_before=["pay"])
+    if origin == "copy":
+        thread_id = chat.sdk.threads.copy(chat.id)["thread_id"]
+    else:
+        thread_id, agent = chat.id, server.deployment.hawser.agent(f"server/threads/{chat.id}")
+        agent.save({name: value for name, value in agent.load().items() if name != "breakpoints"})
+    shown = chat.sdk.threads.get_state(thread_id)["checkpoint"]
+    for _ in range(2):
+        chat.sdk.runs.wait(thread_id, "transfer", checkpoint=shown)
+    assert len(chat.payments) == 1
+
+
 def test_a_second_tab_is_refused_while_the_approval_is_open(server):
     chat = Chat(server, "transfer")
     chat.run({"name": chat.id}, interrupt_before=["pay"])

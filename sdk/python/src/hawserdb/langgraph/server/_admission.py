@@ -100,6 +100,7 @@ class Admission:
         cron: tuple[AsyncAgent, Json] | None = None,
     ) -> None:
         self._cron, self._is_saved = cron, False
+        self._old_breakpoints: list[str] = []
         self._backend, self._records, self._caller, self._options = backend, backend.records, caller, options
         self._run_id, self._may_exist = run_id or new_id(), bool(run_id)
         self._thread_id, self._is_stateless = thread_id or self._run_id, not thread_id
@@ -181,8 +182,11 @@ class Admission:
         # In the thread protocol, the input for an interrupted thread is the answer.
         may_answer = run["protocol"] == "thread" and thread["status"] == "interrupted" and "input" in request and not checkpoint
         if "resume" not in command and not may_answer:
-            is_at_breakpoint = not checkpoint or checkpoint.get("checkpoint_id") in thread.get("breakpoints", ())
-            return [BREAKPOINT] if passes_breakpoint(request) and is_at_breakpoint else []
+            if not passes_breakpoint(request):
+                return []
+            self._old_breakpoints = await self._unlisted_breakpoints()
+            stops = thread.get("breakpoints", self._old_breakpoints)
+            return [BREAKPOINT] if not checkpoint or checkpoint.get("checkpoint_id") in stops else []
         async with reading(self._backend, {**thread, "graph_id": run["graph_id"]}, self._caller) as reader:
             state = await reader.state()
             ids = list(await open_questions(reader, state))
@@ -192,6 +196,15 @@ class Admission:
             command["resume"] = request.pop("input")
         drop_repeated_input(request, state)
         return bind(request, thread, state, ids)
+
+    async def _unlisted_breakpoints(self) -> list[str]:
+        """Return the checkpoint at whose breakpoint the thread waits, if release 0.4.0 has ended that run, and listed no stop."""
+        thread = self._thread
+        if "breakpoints" in thread or thread["status"] != "interrupted" or not thread["ended"]:
+            return []
+        _, last = await self._records.find("runs", self._thread_id, thread["ended"][-1]["run_id"])
+        outcome = last.get("outcome", {})
+        return [outcome["checkpoint_id"]] if outcome.get("is_paused") and not outcome["interrupts"] else []
 
     async def _append(self, run: Json, entry: Json) -> None:
         thread, others = self._thread, self._thread["open"]
@@ -214,5 +227,7 @@ class Admission:
         thread["metadata"] |= pick(run, ("graph_id", "assistant_id"))
         thread.update(open=[*others, entry], status="busy")
         thread.setdefault("graph_id", run["graph_id"])
+        if self._old_breakpoints:
+            thread.setdefault("breakpoints", self._old_breakpoints)
         self._allowed.check_write(thread)
         await self._records.save_and_wake(self._agent, thread)

@@ -189,7 +189,7 @@ async def copy(call: Call) -> Json:
     source, allowed = await call.thread()
     async with own_idle(call.backend, source["thread_id"], allowed):
         fields = {
-            **pick(source, ("graph_id", "assistant_id", "config", "answered")),
+            **pick(source, ("graph_id", "assistant_id", "config", "answered", "breakpoints")),
             "status": status_of(await snapshot(call.backend, source, call.caller)),
         }
         target = (await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), is_deleted=True, **fields))["thread_id"]
