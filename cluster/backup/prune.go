@@ -82,7 +82,7 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 // It removes archives at most once per interval, so that retries do not defeat maxPruneIntervals.
 func (s *Schedule) freeSpace(ctx context.Context, l listing) (isFreed bool, err error) {
 	if s.cfg.Keep == 0 || ctx.Err() != nil {
-		return false, nil
+		return false, ctx.Err()
 	}
 	before := earlier(l.now).Add(-s.cfg.Keep)
 	removed := 0

@@ -17,7 +17,7 @@ import (
 // Claim: three different archives stay while a purge has written a copy and has not removed its original.
 func TestPrune_CountsPurgedCopyOnce(t *testing.T) {
 	// A file is the second in its name, and the second at which its archive was taken.
-	type file struct{ named, taken time.Duration }
+	type file struct{ named, taken int }
 	for name, c := range map[string]struct {
 		files   []file // newest first
 		damaged int    // the position of a damaged file, counted from 1
@@ -31,8 +31,8 @@ func TestPrune_CountsPurgedCopyOnce(t *testing.T) {
 	} {
 		dir := backupstore.Directory(t.TempDir())
 		for _, f := range c.files {
-			err := backupstore.Write(t.Context(), dir, backupstore.Name(ours, noon.Add(f.named*time.Second)), nil, func(out io.Writer) error {
-				w, err := snapshot.NewWriter(out, snapshot.Header{Generation: 1, CreatedAt: noon.Add(f.taken * time.Second)})
+			err := backupstore.Write(t.Context(), dir, backupstore.Name(ours, noon.Add(time.Duration(f.named)*time.Second)), nil, func(out io.Writer) error {
+				w, err := snapshot.NewWriter(out, snapshot.Header{Generation: 1, CreatedAt: noon.Add(time.Duration(f.taken) * time.Second)})
 				if err != nil {
 					return err
 				}
