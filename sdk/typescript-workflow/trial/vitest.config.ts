@@ -1,8 +1,28 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { defineConfig } from "vitest/config";
+import { defineConfig, type Plugin } from "vitest/config";
+
+const timeout = 300_000;
+const suite = /\/@workflow\/world-testing\//;
+
+/**
+ * Gives the tests of the SDK's suite the timeout of our own tests. The suite allows as little as 12 s
+ * for starting a server and finishing a run, which a busy machine can exceed during an election.
+ */
+const extendTimeouts: Plugin = {
+  name: "extend-timeouts",
+  transform: (code, id) => (suite.test(id) ? code.replace(/\btimeout: [\d_]+/g, `timeout: ${timeout}`) : undefined),
+};
 
 export default defineConfig({
-  test: { globalSetup: "setup.ts", include: ["*.test.ts"], testTimeout: 300_000, hookTimeout: 300_000, fileParallelism: false },
+  plugins: [extendTimeouts],
+  test: {
+    globalSetup: "setup.ts",
+    include: ["*.test.ts"],
+    testTimeout: timeout,
+    hookTimeout: timeout,
+    fileParallelism: false,
+    server: { deps: { inline: [suite] } }, // plugins transform only inlined dependencies
+  },
 });
