@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Warns that an action reaches only a part of a conversation that is stored in several agents.
+// Says which agents an action reaches if a conversation is stored in several agents.
 
 import { fetchJSON, path } from "./api";
 import { AgentLink } from "./components";
@@ -31,26 +31,50 @@ export function RestOfThreads({ namespace, agents, prefix }: Props) {
     async (signal) => {
       const names = new Set<string>();
       for (const agent of prefix === "" ? [] : agents) {
-        const thread = await fetchJSON<{ agents: ThreadAgent[] }>(path("threads", agent), { query: { namespace }, signal });
-        for (const part of thread.agents) {
-          if (!part.deleted && !part.rolled_back_together && !isCovered(part.agent)) names.add(part.agent);
+        for (const part of await liveParts(namespace, agent, signal)) {
+          if (!part.rolled_back_together && !isCovered(part.agent)) names.add(part.agent);
         }
       }
       return [...names];
     },
     [agents.join("\n")],
   ).data;
-  if (!rest?.length) return null;
+  return <Note text="This rolls back only a part of a conversation. Its other agents do not change:" names={rest ?? []} />;
+}
+
+/** Names the other agents of a conversation that a delete includes, and those that it leaves. */
+export function DeletedWith({ namespace, agent }: { namespace: string | undefined; agent: string }) {
+  const parts = useLoad((signal) => liveParts(namespace, agent, signal), [agent]).data ?? [];
+  // The server removes a deleted thread's timers itself.
+  const others = parts.filter((part) => part.agent !== agent && !part.agent.startsWith("server/due/"));
+  const isRecord = agent.startsWith("server/threads/");
+  const included = others.filter((part) => isRecord || part.rolled_back_together).map((part) => part.agent);
+  const left = others.map((part) => part.agent).filter((name) => !included.includes(name));
+  return (
+    <>
+      <Note text={isRecord ? "This deletes the whole conversation, with these agents:" : "This also deletes:"} names={included} />
+      <Note text="This deletes only a part of a conversation. Its other agents remain:" names={left} />
+    </>
+  );
+}
+
+async function liveParts(namespace: string | undefined, agent: string, signal: AbortSignal): Promise<ThreadAgent[]> {
+  const thread = await fetchJSON<{ agents: ThreadAgent[] }>(path("threads", agent), { query: { namespace }, signal });
+  return thread.agents.filter((part) => !part.deleted);
+}
+
+function Note({ text, names }: { text: string; names: readonly string[] }) {
+  if (names.length === 0) return null;
   return (
     <div role="note">
-      <p>This rolls back only a part of a conversation. Its other agents do not change:</p>
+      <p>{text}</p>
       <ul class="plan">
-        {rest.slice(0, maxShown).map((name) => (
+        {names.slice(0, maxShown).map((name) => (
           <li key={name}>
             <AgentLink name={name} />
           </li>
         ))}
-        {rest.length > maxShown && <li>and {count(rest.length - maxShown, "further agent")}</li>}
+        {names.length > maxShown && <li>and {count(names.length - maxShown, "further agent")}</li>}
       </ul>
     </div>
   );

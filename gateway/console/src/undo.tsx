@@ -11,7 +11,7 @@ import { AgentLink, Failure, Name } from "./components";
 import { capitalize, command, count, formatTime, targetArgs, zone } from "./format";
 import { useLoad } from "./hooks";
 import type { Place } from "./route";
-import { RestOfThreads } from "./thread-parts";
+import { DeletedWith, RestOfThreads } from "./thread-parts";
 import { versionAt } from "./versions";
 
 const maxAgents = 250; // the same limit as for a cut
@@ -128,6 +128,7 @@ function Delete({ namespace, step: { agent, later }, done }: { namespace: string
         restore it with this command for 7 days, unless the disk space is needed sooner:{" "}
         <code>{command("hawser", "agent", "undelete", ...targetArgs(namespace, agent))}</code>
       </p>
+      <DeletedWith namespace={namespace} agent={agent} />
     </Action>
   );
 }
