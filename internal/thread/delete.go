@@ -102,8 +102,8 @@ func (d deletion) delete(ctx context.Context) error {
 	return d.removeParts(ctx)
 }
 
-// purge removes a thread permanently. The named agent outlives the other parts, so that a repeated
-// purge finds the thread by that agent's tags.
+// purge removes a thread permanently. The named agent outlives the others, even the root, so that a
+// repeated purge finds the thread by that agent's tags.
 func (d deletion) purge(ctx context.Context) error {
 	root, isRoot := d.c.Agent(d.thread.Root()), d.name == d.thread.Root()
 	var options []client.DeleteOption
@@ -118,13 +118,16 @@ func (d deletion) purge(ctx context.Context) error {
 	if err := d.removeParts(ctx); err != nil {
 		return err
 	}
-	if err := d.remove(); err != nil || isRoot {
+	if isRoot {
+		return d.remove()
+	}
+	if err := d.c.Agent(d.thread.Root()).Delete(ctx, client.Purge(), client.ExpectVersion(0)); err != nil {
 		return err
 	}
-	if err := d.removeParts(ctx); err != nil { // the owner of the named agent could write until now
+	if err := d.remove(); err != nil {
 		return err
 	}
-	return d.c.Agent(d.thread.Root()).Delete(ctx, client.Purge(), client.ExpectVersion(0))
+	return d.removeParts(ctx) // the owner of the named agent could write until now
 }
 
 // isPart reports whether removeParts removes m. A plain delete leaves the timers, which the server
@@ -155,8 +158,25 @@ func (d deletion) removeParts(ctx context.Context) error {
 		case isRecreated || pass == maxPasses:
 			return hawser.Errorf(hawser.CodeRefused, "delete", d.thread.Root(), "a program is still writing the thread, which has the agents %s; stop the program, and repeat the operation", List(parts))
 		}
-		failure = each(ctx, parts, d.removePart)
+		failure = d.removeInOrder(ctx, parts)
 	}
+}
+
+// removeInOrder removes the parts by which [Orphans] finds a thread last, so that it still finds the
+// thread after an interruption.
+func (d deletion) removeInOrder(ctx context.Context, parts []string) error {
+	var first, last []string
+	for _, name := range parts {
+		if slices.ContainsFunc(serverOnly, func(prefix string) bool { return IsBelow(name, prefix) }) {
+			last = append(last, name)
+		} else {
+			first = append(first, name)
+		}
+	}
+	if err := each(ctx, first, d.removePart); err != nil {
+		return err
+	}
+	return each(ctx, last, d.removePart)
 }
 
 func (d deletion) removePart(ctx context.Context, name string) error {

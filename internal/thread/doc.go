@@ -11,7 +11,7 @@
 //   - A rollback, a fork and a delete of checkpoints change the subgraphs first. The subgraph versions
 //     that belong to a version of the thread are thus never newer than that version.
 //   - A delete of a [layout.Thread] first moves the root to the trash, so that the thread's program
-//     creates no further agents. A purge removes the root last, because the root's tags and metadata
-//     link the thread to a person.
+//     creates no further agents. A purge ends with the root and then the named agent, because
+//     their tags and metadata link the thread to a person.
 //   - An undelete restores the root after the parts.
 package thread

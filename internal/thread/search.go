@@ -169,7 +169,10 @@ func (s *Search) checkUnread(ctx context.Context, name string) (verdict, error) 
 func (s *Search) hasOtherValue(tags []string) bool {
 	return slices.ContainsFunc(s.Tags, func(tag string) bool {
 		key, _, ok := strings.Cut(tag, "=")
-		return ok && !slices.Contains(tags, tag) && slices.ContainsFunc(tags, func(other string) bool { return strings.HasPrefix(other, key+"=") })
+		return ok && !slices.Contains(tags, tag) && slices.ContainsFunc(tags, func(other string) bool {
+			value, hasKey := strings.CutPrefix(other, key+"=")
+			return hasKey && !strings.Contains(value, "=") // the tag a=b=c may have the key a=b
+		})
 	})
 }
 
@@ -201,12 +204,15 @@ func verdictOnValue(metadata map[string]json.RawMessage, tag string) verdict {
 	return isOther
 }
 
+// serverOnly lists the prefixes of the parts that distinguish a thread of the server from a saver's thread.
+var serverOnly = []string{layout.Work, layout.Runs, layout.LargeEvents}
+
 // Orphans returns the roots of the server's threads that have parts but no record, not even in the
 // trash. A purge by release 0.4.0 leaves such parts, and nothing links them to a person.
 func Orphans(ctx context.Context, c *client.Client) ([]string, error) {
 	var roots []string
 	isMissing := map[string]bool{}
-	for _, prefix := range []string{layout.Work, layout.Runs, layout.LargeEvents, layout.Threads} { // the records are last, because a new thread has its record first
+	for _, prefix := range slices.Concat(serverOnly, []string{layout.Threads}) { // the records are last, because a new thread has its record first
 		members, err := listServer(ctx, c, prefix, withTrash)
 		if err != nil {
 			return nil, err

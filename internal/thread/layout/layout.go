@@ -7,7 +7,7 @@
 //	kind     root                      parts
 //	Server   server/threads/ID         langgraph/ID and its subgraphs, server/runs/ID/*, server/work/ID,
 //	                                   server/large/ID/*, server/due/threads/ID
-//	Claude   claude/PROJECT/SESSION    the transcripts of subagents, which are all agents below the root
+//	Claude   claude/PROJECT/SESSION    the transcripts below claude/PROJECT/SESSION/subagents
 //	Mastra   mastra/threads/ID         mastra/observations/thread:ID
 //
 // Two rules need more than a name, and package thread applies them. The crons with the tag
@@ -45,6 +45,7 @@ const (
 const (
 	index              = "server/index"
 	claudePrefix       = "claude/"
+	claudeSubagents    = "subagents"
 	mastraThreads      = "mastra/threads/"
 	mastraObservations = "mastra/observations/thread:"
 )
@@ -79,7 +80,8 @@ func Of(name string) (Thread, bool) {
 		return Thread{Server, match[1] + match[2]}, true
 	}
 	if rest, ok := strings.CutPrefix(name, claudePrefix); ok {
-		if segments := strings.Split(rest, "/"); len(segments) >= 2 {
+		// Any other name may be a session of a store with a longer prefix, such as claude/TENANT.
+		if segments := strings.Split(rest, "/"); len(segments) == 2 || len(segments) > 3 && segments[2] == claudeSubagents {
 			return Thread{Claude, segments[0] + "/" + segments[1]}, true
 		}
 	}

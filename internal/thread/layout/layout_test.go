@@ -32,6 +32,8 @@ func TestOf(t *testing.T) {
 		"server/threads/7":               {""},
 		"server/crons/" + id:             {""},
 		"x/" + record:                    {""},
+		"claude/tenant/p/s":              {""},
+		"claude/tenant/p/s/subagents/a":  {""},
 		"claude/p":                       {""},
 		"mastra/observations/resource:7": {""},
 	} {

@@ -96,7 +96,11 @@ func purgeAgent(ctx context.Context, env *cmdutil.Env, c *cli.Context, conn *cli
 	if err != nil {
 		return err
 	}
-	left := leftovers{RestOfThreads: thread.Names(rest)}
+	streams, err := thread.WorkflowStreams(ctx, conn, agent.ID().Name)
+	if err != nil {
+		return err
+	}
+	left := leftovers{RestOfThreads: thread.Names(rest), Streams: streams}
 	if err := deleteAgent(ctx, env, c, conn, &left); err != nil {
 		return err
 	}

@@ -19,6 +19,8 @@ import (
 type leftovers struct {
 	// RestOfThreads names the unchanged agents of the threads that the command has changed in part.
 	RestOfThreads []string `json:"rest_of_threads,omitempty"`
+	// Streams names the agents that store the streams of a purged run of the Workflow SDK.
+	Streams []string `json:"streams,omitempty"`
 	// Orphans names the server's threads that have no record, and that may thus belong to any person.
 	Orphans []string `json:"orphans,omitempty"`
 	// Unread names the deleted records of the server that could not be compared with the tags.
@@ -51,6 +53,7 @@ func (l *leftovers) print(env *cmdutil.Env) {
 		}
 	}
 	warn(l.RestOfThreads, "the command reaches only a part of a thread, which also has these agents: %s; to change a whole thread, name its root as AGENT")
+	warn(l.Streams, "these agents still have the output that the run has streamed: %s; purge them by name, in this order (-o json lists all)")
 	warn(l.Orphans, "these threads of the LangGraph server have lost their record, but still have their conversation, which may be this person's: %s; "+
 		`purge them with "hawser agent delete --orphans --purge"`)
 	warn(l.Unread, "these deleted records of the LangGraph server may be this person's, but reading them needs the role write and nodes of 0.5.0 or later: %s")
@@ -66,7 +69,7 @@ func (l *leftovers) print(env *cmdutil.Env) {
 
 // incomplete returns the error of a purge that may have left a conversation, or nil. key names the selection.
 func (l *leftovers) incomplete(key string) error {
-	left := slices.Concat(l.RestOfThreads, l.Orphans, l.Unread)
+	left := slices.Concat(l.RestOfThreads, l.Streams, l.Orphans, l.Unread)
 	if len(left) == 0 {
 		return nil
 	}
