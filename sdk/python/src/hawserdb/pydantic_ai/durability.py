@@ -173,6 +173,8 @@ class HawserDurability(compat._Durability):
         if not self.in_durable_context:
             return await handler(args)
         steps = self._current()
+        if ctx.tool_call_approved:  # perhaps by another capability
+            await self._pass_deferral(ctx, call)
         if call.tool_call_id not in steps.decided and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION:
             steps.has_overruled = True
             if not ctx.tool_call_approved:
@@ -201,7 +203,8 @@ class HawserDurability(compat._Durability):
 
         async def noted() -> dict[str, Any]:
             changes = Changes(ctx, with_history=False)
-            return await outcome_of(run(), raised) | changes.end()
+            outcome = await outcome_of(run(), raised) | changes.end()
+            return outcome | {"approved": True} if raised and ctx.tool_call_approved else outcome
 
         steps, key = self._current(), _key_of(call)
         outcome, is_replayed = await steps.step(
@@ -232,16 +235,23 @@ class HawserDurability(compat._Durability):
         """Report whether a call may run, and ask a person unless the call has already run."""
         steps = self._current()
         approvals = Approvals(steps.run)
-        if call.tool_call_id not in steps.deferred and _is_deferral(approvals.next_record(_key_of(call)).get("result")):
-            steps.has_overruled = True
-            with contextlib.suppress(ApprovalRequired):  # the tool itself requested the approval before a deploy
-                await self._call_tool(ctx, call, _require_approval)
+        await self._pass_deferral(ctx, call)
         steps.decided.add(call.tool_call_id)
         if approvals.recorded(_call_of(call)) is Recorded.OUTCOME:
             steps.has_overruled = True
         else:
             steps.asked.add(call.tool_call_id)
         return await approvals.aallows(_call_of(call))
+
+    async def _pass_deferral(self, ctx: RunContext[Any], call: ToolCallPart) -> None:
+        """Replay the step in which a tool has requested its approval, if another rule has deferred the call in this replay."""
+        steps = self._current()
+        if call.tool_call_id in steps.deferred or not _is_deferral(Approvals(steps.run).next_record(_key_of(call)).get("result")):
+            return
+        steps.has_overruled = True
+        steps.deferred.add(call.tool_call_id)
+        with contextlib.suppress(ApprovalRequired):
+            await self._call_tool(ctx, call, _require_approval)
 
 
 def _key_of(call: ToolCallPart) -> str:
@@ -253,8 +263,10 @@ def _call_of(call: ToolCallPart) -> ToolCall:
 
 
 def _is_deferral(result: object) -> bool:
-    """Report whether the recorded result of a tool is its request for an approval."""
-    return isinstance(result, dict) and "raised" in result and isinstance(unpack_error(result["raised"]), ApprovalRequired)
+    """Report whether the recorded result of a tool is its request for an approval that the call did not have yet."""
+    if not isinstance(result, dict) or "raised" not in result or "approved" in result:
+        return False
+    return isinstance(unpack_error(result["raised"]), ApprovalRequired)
 
 
 async def _require_approval() -> None:
