@@ -126,7 +126,7 @@ class Approvals:
     def next_record(self, key: str) -> Record:
         """Return the record that the next step with a key will take, or an empty record."""
         with self._journal.changing:
-            return self._scope.next_record(self._scope.prefix + key, self._branch())
+            return self._scope.next_record(self._scope.prefix + key)
 
     def has_skipped_question(self, call: ToolCall) -> bool:
         """Report whether the workflow's own question may have held a call back, and a replay has not reached that question.

@@ -76,12 +76,12 @@ class Keys:
             if is_first:
                 scope.seen[key], self._newest[key] = (1, op.args), (1, op.branch.label)
                 return key
-        name, is_certain = self.choose(key, op.branch) if self._records else ("", True)
+        name, is_certain = self._first_free(key) if op.is_exclusive else self.choose(key, op.branch)
         is_left_running = (name if count else key) in scope.shared.running  # by an earlier attempt of the step around it
         if is_left_running or (not name and self._overlaps(key, op)):
             raise scope.key_conflict(key)
         scope.seen[key] = count + 1, op.args
-        if not (is_certain or op.is_exclusive):
+        if not is_certain:
             self._uses[key].waiting.add(op.branch.label)
             return ""
         return self.take(key, op, name)
@@ -93,6 +93,11 @@ class Keys:
         if not number or name in self._records or name not in shared.running or name in shared.cancelled:
             return False
         return op.is_exclusive or label == op.branch.label or UNNUMBERED in (label, op.branch.label)
+
+    def _first_free(self, key: str) -> Choice:
+        """Return the next record of an adapter's key. Labels do not count, because approval rules shift a framework's tasks."""
+        uses = self._uses_of(key)
+        return Choice(next(iter(uses.free), "") if uses else "")
 
     def choose(self, key: str, branch: Branch) -> Choice:
         """Return the first free record that no other branch will take.

@@ -61,9 +61,6 @@ class Matcher(Scope):
         if not step.op.is_side:
             self._main = step
 
-    def next_record(self, key: str, branch: Branch) -> Record:
-        return self.journal.step(self._identities.keys.choose(key, branch).name) or {}
-
     def doubt_about_question(self, text: str, branch: Branch) -> str:
         return self._repeats_of(text).doubt() if branch.label == UNNUMBERED and not self.is_unwinding else ""
 

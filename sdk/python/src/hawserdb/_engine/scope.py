@@ -194,8 +194,8 @@ class Scope(abc.ABC):
         """Return the error for a key that the program must not use again."""
         return Invalid(f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key")
 
-    def next_record(self, key: str, branch: Branch) -> Record:
-        """Return the record that a branch's next step with a key will take, or an empty record."""
+    def next_record(self, key: str) -> Record:
+        """Return the record that an adapter's next step with a key will take, or an empty record."""
         count = self.seen.get(key, (0, ""))[0]
         return self.journal.step(f"{key} #{count + 1}" if count else key) or {}
 
