@@ -28,8 +28,8 @@ SLICE, SLICES = 0.6, 8  # the host "slices" blocks its loop this long and this o
 BLOCKERS, MAX_BLOCK = ["blocking", "slices"], SLICE * SLICES
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
 
-operation: contextvars.ContextVar[str] = contextvars.ContextVar("operation")
-"""The id of a step whose arguments must not contain that id."""
+operation: contextvars.ContextVar[tuple[Probe, str]] = contextvars.ContextVar("operation")
+"""The probe and the id of a step whose calls must be equal. The probe differs in each execution, so it is no argument either."""
 
 _numbers = 0  # the last number that a coroutine has taken
 _slices: list[float] = []  # the start of each slice

@@ -183,12 +183,12 @@ class Renderer:
         if not op.get("chained"):
             return [*lines, f"at(item).saw({self.wait}{self.call(op, 'item', 'item')})"]
         function, host = f"{op['id']}_key", "await hosts.client" if self.is_async else "hosts.call"
-        definition = f"{self.definition} {function}(at):\n    return {host}(at, hosts.operation.get())"
+        definition = f"{self.definition} {function}():\n    return {host}(*hosts.operation.get())"
         self.homes["keys"].append(definition if op.get("keyed") else f"@durable.step\n{definition}")
-        call = f'run.step("{function}", keys.{function}, at)' if op.get("keyed") else f"keys.{function}(at)"
+        call = f'run.step("{function}", keys.{function})' if op.get("keyed") else f"keys.{function}()"
         return [
             *lines,
-            'hosts.operation.set(f"{item}key")',
+            'hosts.operation.set((at, f"{item}key"))',
             f'at(f"{{item}}key").saw(key := {self.wait}{call})',
             f"at(item).saw({self.wait}{self.call(op, 'item', 'item, key')})",
         ]
