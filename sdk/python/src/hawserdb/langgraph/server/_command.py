@@ -174,7 +174,7 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
     reloader = Reloader(pathlib.Path(options.get("config", LANGGRAPH_FILE))) if reload else None
     try:
         app = _checked_app(host, port, grace, options)
-    except CannotStart as error:
+    except HawserError as error:  # also a malformed HAWSER_URL in the env file
         if not reloader:
             raise
         sys.stderr.write(f"{error}\n")

@@ -20,12 +20,13 @@ from langgraph.graph import StateGraph
 from langgraph.pregel import Pregel
 from langgraph_sdk.runtime import ServerRuntime
 from pydantic import BaseModel
+from pydantic.dataclasses import is_pydantic_dataclass
 
 from ..._base.signatures import signature_of
 from ...errors import Invalid
 from ._wire import Json, pick
 
-CONFIG_NAME = re.compile("cfg|conf", re.IGNORECASE)
+CONFIG_NAME = re.compile("_*((run|runnable|graph)_?)?(cfg|conf|config|configuration)_*", re.IGNORECASE)
 KNOWN_TYPES = {"ServerRuntime": ServerRuntime, "RunnableConfig": RunnableConfig}  # often imported only for type checkers
 
 
@@ -47,7 +48,7 @@ class Factory:
         others = [each for each in named if each.name not in self._kinds]
         for parameter in others:
             is_required = parameter.default is parameter.empty
-            is_meant = is_required or (len(others) == 1 and CONFIG_NAME.search(parameter.name))
+            is_meant = is_required or (len(others) == 1 and _is_optional_config(parameter))
             if is_meant and not self.takes_config and _accepts_dict(annotations[parameter.name]):
                 self._kinds[parameter.name] = "config"
             elif is_required:
@@ -109,6 +110,12 @@ def _members(annotation: Any) -> Iterator[Any]:
     yield from typing.get_args(annotation) if is_union else [annotation]
 
 
+def _is_optional_config(parameter: inspect.Parameter) -> bool:
+    """Report whether an optional parameter is the config. Parameters such as ``confirm`` and ``llm_config`` keep their defaults."""
+    has_fitting_default = parameter.default is None or isinstance(parameter.default, Mapping)
+    return has_fitting_default and CONFIG_NAME.fullmatch(parameter.name) is not None
+
+
 def _accepts_dict(annotation: Any) -> bool:
     """Report whether an annotation is missing, is unresolved, or allows a dict."""
     kinds = (typing.get_origin(each) or each for each in _members(annotation))
@@ -122,10 +129,19 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
     is_model = isinstance(schema, type) and issubclass(schema, BaseModel)
     if not is_model and not (isinstance(schema, type) and dataclasses.is_dataclass(schema)):
         return context or (configurable if schema or configurable else None)
-    names = schema.model_fields if is_model else signature_of(schema).parameters
     if context:  # a dataclass ignores further keys as a model does, because a factory and its graph can have different schemas
-        return schema(**(context if is_model else pick(context, names)))
+        return schema(**(context if is_model else _accepted(schema, context)))
     try:
-        return schema(**pick(configurable, names))
+        if is_model:
+            return schema(**pick(configurable, schema.model_fields))
+        names = [*signature_of(schema).parameters, *(field.name for field in dataclasses.fields(schema))]
+        return schema(**_accepted(schema, pick(configurable, names)))
     except (TypeError, ValueError):
         return None
+
+
+def _accepted(dataclass: type, context: Json) -> Json:
+    """Return the entries of a context that a dataclass's constructor accepts. Pydantic accepts more than its signature lists."""
+    parameters = signature_of(dataclass).parameters
+    takes_any_key = is_pydantic_dataclass(dataclass) or any(each.kind is each.VAR_KEYWORD for each in parameters.values())
+    return context if takes_any_key else pick(context, parameters)

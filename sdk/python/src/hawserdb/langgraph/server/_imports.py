@@ -114,6 +114,10 @@ class Importer:
     def _describe(self, error: BaseException) -> str:
         """Return the cause of a failed import, with its place in the project and a remedy."""
         places = [(pathlib.Path(frame.filename), frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
+        if isinstance(error, SyntaxError) and error.filename and error.filename.endswith(".py"):
+            file = pathlib.Path(error.filename)  # the traceback ends in the importing module
+            name = file.relative_to(self._folder) if file.is_relative_to(self._folder) else file
+            return f"{name}, line {error.lineno}, raises {type(error).__name__}: {error.msg}; correct the code"
         own = [(file, line) for file, line in places if file.is_relative_to(self._folder) and "site-packages" not in file.parts]
         where = f"{own[-1][0].relative_to(self._folder)}, line {own[-1][1]}," if own else "the import"
         missing = (error.name or "") if isinstance(error, ModuleNotFoundError) else ""

@@ -141,15 +141,19 @@ async def _graph_key(backend: Backend, thread: Json) -> object:
 
     A factory with a config can build another graph for each thread. The state of a thread without tasks consists only of its
     channels, so such threads share a graph if they have the same config and have written the same channels.
+    A factory without that parameter can still choose its graph by the assistant or the config, through ``get_config()``.
     """
     graph = backend.project.graphs.get(name := thread.get("graph_id", ""))
-    if graph is not None and not (isinstance(graph, Factory) and graph.takes_config):
+    if graph is not None and not isinstance(graph, Factory):
         return name
+    settings = name, thread.get("assistant_id"), json.dumps(thread.get("config"), sort_keys=True)
+    if graph is not None and not graph.takes_config:
+        return settings
     if graph is None or thread["status"] != "idle":
         return (thread["thread_id"],)
     saved = await backend.saver.aget_tuple({"configurable": {"thread_id": thread["thread_id"]}})
     channels = frozenset(saved.checkpoint["channel_versions"] if saved else ())
-    return name, thread.get("assistant_id"), json.dumps(thread["config"], sort_keys=True), channels
+    return settings, channels
 
 
 def checkpoint_id_of(state: StateSnapshot) -> str:
