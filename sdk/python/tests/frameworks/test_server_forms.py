@@ -73,6 +73,10 @@ def test_a_factory_without_parameters_builds_a_graph_for_each_assistant_and_conf
     assert len({key(), key(assistant_id="b"), key(config={"configurable": {"mode": "deep"}})}) == 3
 
 
+def test_the_key_author_is_no_misspelling_of_auth(load):  # noqa: F811
+    assert load({}, author="Ada").notes == ["author in langgraph.json has no effect on Hawser's server"]
+
+
 def test_a_syntax_error_names_its_own_file(load):  # noqa: F811
     files = {"my_graph.py": "import my_tools", "my_tools/__init__.py": "\n\nWORD = ("}
     with pytest.raises(Invalid, match=r": my_tools/__init__.py, line 3, raises SyntaxError: .*; correct the code$"):

@@ -21,6 +21,7 @@ LANGGRAPH_FILE, AEGRA_FILE = "langgraph.json", "aegra.json"
 STRATEGIES = {"delete", "keep_latest"}
 MAX_TTL = 100 * 365 * 24 * 60  # minutes
 MIN_SIMILARITY = 0.75  # of an unknown key to a known key, from which the unknown key counts as misspelled
+WORDS = ("author",)  # these keys resemble a known key, but are not misspelled
 
 # These keys describe how to build an image, so they do not concern a running server.
 BUILD = ("$schema", "python_version", "node_version", "api_version", "base_image", "image_distro", "dockerfile_lines", "source")
@@ -219,7 +220,7 @@ class _Parser:
                     self._refuse(error.detail)
             elif value is None:
                 continue
-            elif similar := difflib.get_close_matches(key.lower(), absent, 1, MIN_SIMILARITY):
+            elif key not in WORDS and (similar := difflib.get_close_matches(key.lower(), absent, 1, MIN_SIMILARITY)):
                 self._refuse(f"{prefix}{key} is unknown; rename the key to {similar[0]}, or remove it")
             else:
                 (on_unknown or self._ignore)(prefix + key)
