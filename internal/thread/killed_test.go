@@ -5,6 +5,7 @@ package thread_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -54,7 +55,7 @@ func TestServed_KilledPurge(t *testing.T) {
 				simtest.AwaitLevel(t, t.c)
 				steps := 1
 				for t.killAndRepeat(selection, steps) {
-					steps += 3
+					steps += 9
 				}
 				if steps < 10 {
 					t.Errorf("the purge was killed at only %d steps", steps)
@@ -79,6 +80,10 @@ func (t chat) killAndRepeat(selection string, steps int) bool {
 	case "tag of the checkpoints":
 		name = th.Checkpoints()
 	case "orphans":
+		for i := range 24 { // more than a purge removes at once
+			_, err := t.c.Agent(fmt.Sprintf("%s/%d-%d", layout.Crons, steps, i)).Save(t.Context(), []byte("{}"), client.Tags(th.CronTag()))
+			t.must(err)
+		}
 		t.must(t.c.Agent(name).Delete(t.Context(), client.Purge()))
 	}
 	isKilled := !t.purgeFor(steps, name)

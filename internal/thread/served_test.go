@@ -148,15 +148,15 @@ func TestMembers_OtherPrograms(t *testing.T) {
 // Claim: the cluster purges a thread's agents from its backups even if only the backups have them, and
 // keeps the agents of a thread whose record alone was purged.
 func TestServed_PurgeReachesAgentsInBackups(t *testing.T) {
-	simtest.Run(t, func(tt *testing.T) {
-		place := backupstore.Directory(tt.TempDir())
-		nodes := simtest.StartCluster(tt, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second} }))
-		t := chat{tt, nodes.Client()}
-		simtest.AwaitLevel(t, t.c)
-		erased, names := t.serve(1)
-		orphan, _ := t.serve(2)
-		_, err := t.c.SetRetention(t.Context(), layout.LargeEvents, hawser.Retention{KeepLast: 1, ExpireAfter: 10 * time.Second})
-		t.must(err)
+	simtest.Run(t, func(t *testing.T) {
+		place := backupstore.Directory(t.TempDir())
+		nodes := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second} }))
+		c := chat{t, nodes.Client()}
+		simtest.AwaitLevel(t, c.c)
+		erased, names := c.serve(1)
+		orphan, _ := c.serve(2)
+		_, err := c.c.SetRetention(t.Context(), layout.LargeEvents, hawser.Retention{KeepLast: 1, ExpireAfter: 10 * time.Second})
+		c.must(err)
 		archived := func() (all []string, _ error) {
 			files, _, err := backupstore.List(t.Context(), place, "")
 			for _, f := range files {
@@ -165,23 +165,23 @@ func TestServed_PurgeReachesAgentsInBackups(t *testing.T) {
 					return nil, err
 				}
 				for e, err := range a.Agents("", "") {
-					t.must(err)
+					c.must(err)
 					if e.Live != 0 {
 						all = append(all, e.ID.Name)
 					}
 				}
-				t.must(done())
+				c.must(done())
 			}
 			return all, err
 		}
 		time.Sleep(2 * time.Minute)
-		t.want(names[5], "")
+		c.want(names[5], "")
 		before, err := archived()
 		if err != nil || !slices.Contains(before, names[5]) {
 			t.Fatalf("no backup has the expired events: %v", err)
 		}
-		t.remove(erased.Root(), true)
-		t.must(t.c.Agent(orphan.Root()).Delete(t.Context(), client.Purge()))
+		c.remove(erased.Root(), true)
+		c.must(c.c.Agent(orphan.Root()).Delete(t.Context(), client.Purge()))
 		nodes.Eventually("the purge of the backups", func() error {
 			left, err := archived()
 			if slices.ContainsFunc(left, func(name string) bool { return strings.Contains(name, erased.ID) }) {

@@ -103,9 +103,9 @@ func (t Thread) Prefixes() []string {
 		return []string{claudePrefix + t.ID}
 	case Mastra:
 		return []string{mastraThreads + t.ID, mastraObservations + t.ID}
-	default:
-		return []string{Threads + "/" + t.ID, t.Work(), t.Checkpoints(), Runs + "/" + t.ID, LargeEvents + "/" + t.ID, t.Timer()}
+	case Server:
 	}
+	return []string{Threads + "/" + t.ID, t.Work(), t.Checkpoints(), Runs + "/" + t.ID, LargeEvents + "/" + t.ID, t.Timer()}
 }
 
 // Contains reports whether name belongs to the thread.
