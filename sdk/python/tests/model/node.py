@@ -40,6 +40,8 @@ class Node:
         self.log = self.folder / "node.log"
         self.offset_file = self.folder / "node.offset"
         """Holds the seconds by which the cluster's time is ahead of the host's clock."""
+        self.flags: list[str] = []
+        """Further flags of ``hawser server``, which apply from the next start."""
         self._data = self.folder / "node-data"
         self._offset_ms = self._archives = 0
         self._publish(0)
@@ -138,7 +140,7 @@ class Node:
     def _start(self, *flags: str) -> None:
         """Start the node, and wait until it leads."""
         command = [dev.binary(), "server", "--test-clock", "--stop-with-stdin", "--name", "n1", "--bootstrap-expect", "1"]
-        command += ["--data-dir", str(self._data), "--min-free-disk", "-1", "--cache-size", "32MiB", *flags]
+        command += ["--data-dir", str(self._data), "--min-free-disk", "-1", "--cache-size", "32MiB", *self.flags, *flags]
         for offset, name in enumerate(["http", "client", "peer", "gossip"]):
             command += [f"--{name}-addr", f"{HOST}:{self._port + offset}"]
         with self.log.open("ab") as log:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import datetime
 import itertools
+import json
 import os
 import pathlib
 import random
@@ -22,6 +23,7 @@ from model.graphs.grammar import Part
 from model.invariants import Invariant, Violation
 from model.operations import traces
 from model.operations.grammar import MARKERS
+from model.operations.scheduled import Schedule
 from model.operations.service import Service, Thread, View
 from model.plans import Plan
 from model.stage import Stage
@@ -50,7 +52,6 @@ def play(plan: Plan, stage: Stage, new_service: Callable[[Plan, Stage], Service]
         director = Director(plan, stage, service)
         stage.listen(director.handle)
     with contextlib.closing(service):
-        service.start()
         director.play()
     director.check_remains()
 
@@ -64,6 +65,7 @@ class Director:
         self._temporary: list[Thread] = []
         self._views: Views = {}
         self._backups: list[Backup] = []
+        self._schedule = Schedule(stage) if "scheduled" in plan["operator"] else None
         self._erased: set[str] = set()
         # The world's handler shares these fields under the stage's lock.
         self._held_turn = ""  # the number of the turn whose calls wait
@@ -71,6 +73,9 @@ class Director:
         self._is_holding = False
 
     def play(self) -> None:
+        if self._schedule:
+            self._schedule.start()
+        self._service.start()
         for user, slot in itertools.product(MARKERS, range(2)):
             self._threads[user, slot] = self._service.create(user)
         self._check()
@@ -88,10 +93,13 @@ class Director:
 
     def check_remains(self) -> None:
         """Search the cluster, its trash and the archives for the erased users, after all writers have stopped."""
+        archives = [backup.archive for backup in self._backups]
+        if self._schedule and self._erased:
+            archives += self._schedule.stop()
         for marker in (MARKERS[user] for user in sorted(self._erased)):
             traces.check_cluster(self._stage.hawser, marker)
-            for backup in self._backups:
-                traces.check_archive(backup.archive, marker)
+            for archive in archives:
+                traces.check_archive(archive, marker, self._stage.folder)
         for user in sorted(self._erased):
             traces.check_trash(self._stage.node, self._stage.hawser, MARKERS[user])
 
@@ -209,7 +217,7 @@ class Director:
         prefixes = {"checkpoints": ["langgraph"], "record": ["server/threads"], "all": ["langgraph", "server"]}[part]
         is_served = any(thread.record for thread in self._threads.values())
         is_complete = all(
-            self._try("snapshot", "restore", *source, "--prefix", prefix, "--force")
+            self._try("snapshot", "restore", *source, "--prefix", prefix, "--force") is not None
             for prefix in (prefixes if is_served else ["langgraph"])
         )
         for thread, now in list(self._views.items()):
@@ -251,16 +259,30 @@ class Director:
         self._stage.node.cli("retention", "set", "langgraph", "--keep-within", "24h")
 
     def _erase(self, _: Part, thread: Thread) -> None:
-        """Erase a user from the cluster and from the operator's own archives."""
+        """Erase a user from the cluster, from the operator's own archives, and from the location that the erasure names."""
         user, node = thread.user, self._stage.node
-        command = ("agent", "delete", "--tag", self._service.tag(user), "--purge", "--yes", "--force")
-        if not any(self._try(*command) for _ in range(MAX_ERASURES)):
-            raise Violation(Invariant.ERASURE, "refused", f"{MAX_ERASURES} erasures have failed")
+        if self._schedule:
+            self._schedule.add_increment()
+        report = self._purge(user)
         self._erased.add(user)
         traces.check_cluster(self._stage.hawser, MARKERS[user])
+        places = [backup.archive for backup in self._backups]
+        if self._schedule:
+            self._schedule.await_purge()
+        if "other_clusters" in report:
+            self._stage.count("operator: backups of a former cluster")
+            places.append(report["backup_location"])
         names = [each.name for each in (*self._threads.values(), *self._temporary) if each.user == user]
-        for backup, name in itertools.product(self._backups, names):
-            traces.if_found(node, "snapshot", "purge", backup.archive, name)
+        for place, name in itertools.product(places, names):
+            traces.if_found(node, "snapshot", "purge", place, name)
+
+    def _purge(self, user: str) -> Part:
+        """Purge a user's agents from the cluster, and return the command's report."""
+        command = ("agent", "delete", "--tag", self._service.tag(user), "--purge", "--yes", "--force", "--output", "json")
+        for _ in range(MAX_ERASURES):
+            if (output := self._try(*command)) is not None:
+                return json.loads(output)
+        raise Violation(Invariant.ERASURE, "refused", f"{MAX_ERASURES} erasures have failed")
 
     def _exists(self, name: str) -> bool:
         try:
@@ -268,12 +290,11 @@ class Director:
         except NotFound:
             return False
 
-    def _try(self, *arguments: Any) -> bool:
-        """Run a command that may refuse, and report whether it has succeeded. The threads must work in both cases."""
+    def _try(self, *arguments: Any) -> str | None:
+        """Run a command, and return its output, or None if it refuses. The threads must work in both cases."""
         try:
-            self._stage.node.cli(*arguments)
+            return self._stage.node.cli(*arguments)
         except RuntimeError as error:
             self._stage.note(f"  {error}")
             self._stage.count(f"operator: refused {arguments[0]} {arguments[1]}")
-            return False
-        return True
+            return None

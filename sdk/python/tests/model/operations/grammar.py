@@ -43,11 +43,12 @@ class _Generator:
         if rng.random() < 0.8:
             erase = self._with_turn({"kind": "erase", **self._maybe(0.4, race=True)}, 0.6)
             events.insert(rng.randint(1, len(events)), erase | self._maybe(0.8, user="ann"))
-        if not self._is_served:
-            return {"operator": {"ids": ["chat-1", rng.choice(UNUSUAL_IDS), "chat-10", "chat-2"]}, "events": events}
-        options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
-        auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(0.5, identity="dict")
-        return {"operator": options, **auth, "events": events}
+        if self._is_served:
+            options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
+            auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(0.5, identity="dict")
+        else:
+            options, auth = {"ids": ["chat-1", rng.choice(UNUSUAL_IDS), "chat-10", "chat-2"]}, {}
+        return {"operator": options | self._maybe(0.4, scheduled=True), **auth, "events": events}
 
     def _thread(self) -> Part:
         return self._maybe(0.35, user="bob") | self._maybe(0.25, slot=1)

@@ -39,9 +39,9 @@ def check_trash(node: Node, hawser: Hawser, marker: str) -> None:
     check_cluster(hawser, marker, "the trash")
 
 
-def check_archive(archive: pathlib.Path, marker: str) -> None:
-    """Restore an archive into another node, and check that node."""
-    with contextlib.closing(Node(archive.with_suffix(".restored"))) as node:
+def check_archive(archive: pathlib.Path, marker: str, folder: pathlib.Path) -> None:
+    """Restore an archive or an increment into another node below a folder, and check that node."""
+    with contextlib.closing(Node(folder / f"{archive.name}.{marker}")) as node:
         node.restore(archive)
         with Hawser(node.url, timeout=TIMEOUT) as hawser:
             check_cluster(hawser, marker, archive.name)
