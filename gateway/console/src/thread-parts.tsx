@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Says which agents an action reaches if a conversation is stored in several agents.
+// Lists the agents that an action reaches if a conversation is stored in several agents.
 
 import { fetchJSON, path } from "./api";
 import { AgentLink } from "./components";

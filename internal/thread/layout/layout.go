@@ -175,7 +175,7 @@ func IsSubgraph(thread, name string) bool {
 	return ok && !strings.Contains(rest, "/")
 }
 
-// Parent returns the thread of which name would be a subgraph, or "" if name has only one segment.
+// Parent returns the thread that would contain name as a subgraph, or "" if name has only one segment.
 func Parent(name string) string {
 	parent := name[:max(strings.LastIndex(name, "/"), 0)]
 	if stem, ok := strings.CutSuffix(parent, " "); ok {
