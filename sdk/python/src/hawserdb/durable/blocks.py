@@ -31,7 +31,7 @@ from .._base.errors import HawserError
 from .._tasks.calls import in_thread
 from .claim import log
 from .execution import inside
-from .journal import OPEN, WAITING, child_prefix
+from .journal import child_prefix
 from .parking import Awaited, Counter, awaited_runs, run_counter
 from .shared_loop import BLOCK, Call, SharedLoop, Tenant
 from .stopped import Stopped
@@ -214,7 +214,7 @@ def _release(guest: Guest) -> None:
 
     def release() -> None:
         with contextlib.suppress(HawserError):  # the claim ends in any case
-            execution.abandon(WAITING if execution.is_waiting else OPEN)
+            execution.hand_over()
         with contextlib.suppress(concurrent.futures.InvalidStateError):
             guest.outcome.set_exception(Stopped())
 

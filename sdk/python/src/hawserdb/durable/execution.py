@@ -34,7 +34,7 @@ from .claim import MAX_PAUSE, log
 from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
-from .journal import Journal, failure_question, values_of
+from .journal import AT_ONCE, OPEN, WAITING, Journal, failure_question, values_of
 from .mailbox import MESSAGES, Mailbox, Wait
 from .pauses import Pause, Pauses
 from .policy import MAX_CAUSES, is_final
@@ -448,12 +448,19 @@ class Execution:
             self._claim_due = due
             self.journal.claim.limit(due)
 
-    def abandon(self, status: str) -> None:
+    def hand_over(self) -> None:
+        """Abandon the run and leave it due, even if it has an open question. The next owner treats its steps as after a crash."""
+        if self.is_waiting:
+            self.abandon(WAITING, AT_ONCE)
+        else:
+            self.abandon(OPEN)
+
+    def abandon(self, status: str, wake: float = math.inf) -> None:
         """Give up the run, although the workflow or a step is still running. That does not count as a crash."""
         fire(self.closed)
         self.is_abandoned = True
         self.journal.about["starts"] = 0
         try:
-            self.journal.save(status)
+            self.journal.save(status, wake)
         finally:
             self.journal.claim.close()

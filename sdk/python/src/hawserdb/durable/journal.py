@@ -37,6 +37,7 @@ TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers
 TAGS = ("v3:", TAG)
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
+AT_ONCE = 0.0  # the wake time of a waiting run with unfinished steps, so that a worker continues it if its owner is gone
 QUESTION, STEP = "question", "step"  # with TIMED, labels from which the nodes raise signals for questions and hung steps
 MAX_LABEL = 300  # max bytes of these labels
 QUESTION_KIND = "question_kind"  # the label with the kind of an open question; a failure takes precedence

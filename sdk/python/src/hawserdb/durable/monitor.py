@@ -19,7 +19,7 @@ from ._launcher import Launcher
 from .claim import log
 from .execution import TICK, Attempt, Execution
 from .futures import fire
-from .journal import OPEN, WAITING
+from .journal import AT_ONCE, OPEN, WAITING
 from .late import CLEANUP_WAIT, postpone_cleanup
 
 SLOW = 30.0  # seconds after which an attempt is logged as slow
@@ -67,7 +67,7 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
             journal.save_slow_attempt()
             if execution.is_waiting and execution.is_stopped and execution.attempts and shown < len(journal.questions):
                 shown = len(journal.questions)
-                journal.save(WAITING, execution.wake)  # people see the question while the other steps end
+                journal.save(WAITING, AT_ONCE)  # people see the question while the other steps end
             with execution.lock:
                 execution.limit_claim()
                 attempts = list(execution.attempts)

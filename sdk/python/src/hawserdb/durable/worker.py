@@ -29,7 +29,7 @@ from .claim import log
 from .control import cancel_children
 from .execution import Execution
 from .futures import fire
-from .journal import CANCELLED, OPEN, PREFIX, STATUS, TAGS, WAITING, Journal, values_of, wake_of
+from .journal import CANCELLED, PREFIX, STATUS, TAGS, Journal, values_of, wake_of
 from .loops import is_held_back, run_on_new_loop
 from .mailbox import SKEW
 from .parking import run_counter, worker_counters
@@ -305,4 +305,4 @@ def _release(execution: Execution) -> None:
     steps = ", ".join(map(repr, sorted(execution.running))) or "none"
     log.warning("releasing run %r at the end of the grace period; steps without a saved outcome: %s", execution.id, steps)
     execution.journal.claim.linger = RELEASE_TIMEOUT
-    execution.abandon(WAITING if execution.is_waiting else OPEN)
+    execution.hand_over()
