@@ -13,7 +13,7 @@ import uuid
 
 import pytest
 from langgraph_sdk.errors import NotFoundError, UnprocessableEntityError
-from server_processes import Deployment, command, say, subscribe, texts, turns
+from server_processes import GRAPHS, Deployment, command, say, subscribe, texts, turns
 from wait import until
 
 from model.node import Node
@@ -29,7 +29,8 @@ def node(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def server(node, tmp_path_factory):
-    with Deployment(tmp_path_factory.mktemp("restores"), node) as deployment:
+    graphs = {**GRAPHS, "twins": "server_project:twins"}
+    with Deployment(tmp_path_factory.mktemp("restores"), node, graphs=graphs) as deployment:
         yield deployment.start("--ttl", "30")
 
 
@@ -104,6 +105,27 @@ def test_a_subscriber_receives_the_run_after_a_rollback(server, sdk, db, cli, th
     next(events)
     hold.release()
     assert texts([each for each in events if each["method"] == "values"][-1]["data"]) == turns("a", hold.text)
+
+
+@pytest.mark.parametrize(("end", "status"), [("rollback", "interrupted"), ("cancel", "idle"), ("failure", "error")])
+def test_parallel_nodes_that_were_stopped_have_not_failed(server, sdk, db, cli, thread, end, status):
+    hold, name = server.deployment.hold(), f"server/threads/{thread}"
+    first = version_of(db, name)
+    run = sdk.runs.create(thread, "twins", input=say("fail" if end == "failure" else hold.text))["run_id"]
+    if end != "failure":
+        hold.await_workers()
+    if end == "cancel":
+        sdk.runs.cancel(thread, run)
+    if end != "rollback":
+        until(lambda: sdk.runs.get(thread, run)["status"] not in ("pending", "running"))
+    cli("state", "rollback", name, first, "--force")
+    until(lambda: "restored_at" in db.agent(name).load())
+    await_idle(db, thread)
+    assert any(task["error"] for task in sdk.threads.get_state(thread)["tasks"])
+    assert thread in found(sdk, status=status)
+    assert sdk.threads.get(thread)["status"] == status
+    hold.release()
+    assert texts(sdk.runs.wait(thread, "chat", input=say("b")))[-2:] == turns("b")
 
 
 def test_the_status_follows_a_rollback_of_the_checkpoints(sdk, db, cli, thread):

@@ -25,6 +25,7 @@ from ._state import checkpoint_id_of, questions, snapshot, status_of
 from ._wire import Json, pick
 
 NO_VERSION = 0  # replaces the version at which a run began, so that a cancellation rolls nothing back
+STOPS = ("CancelledError", "OwnershipLost", "Fenced")  # the errors that LangGraph saves for the tasks of a stopped run
 
 
 def is_notice(payload: bytes) -> bool:
@@ -43,6 +44,11 @@ def contradicts(thread: Json, state: StateSnapshot) -> bool:
 
 def _has_failed(state: StateSnapshot) -> bool:
     return any(task.error for task in state.tasks)
+
+
+def _was_only_stopped(state: StateSnapshot) -> bool:
+    """Report whether each error of a task comes from a stop of its run. A saved error is the ``repr`` of the exception."""
+    return all(str(task.error).partition("(")[0] in STOPS for task in state.tasks if task.error)
 
 
 async def check(backend: Backend, thread_id: str, caller: Caller = SERVER) -> bool:
@@ -139,9 +145,10 @@ async def _status(backend: Backend, thread: Json, caller: Caller) -> str:
         return str(thread["status"])
     if {each.id for each in questions(state)} - used_questions(thread, state):
         return "interrupted"
-    if _has_failed(state):
-        return "error"
     writer = await outcome_of(metadata.get("run_id")) if metadata.get("source") in ("input", "loop") else {}
+    has_run_failed = any("error" in each and each.get("checkpoint_id") == checkpoint_id for each in (writer, last))
+    if _has_failed(state) and (has_run_failed or not _was_only_stopped(state)):  # a timeout also stops tasks
+        return "error"
     is_within_run = bool(writer) and not (writer.get("is_paused") and writer.get("checkpoint_id") == checkpoint_id)
     return "idle" if is_within_run else status_of(state)  # as after a cancellation, the next node waits for no approval
 
