@@ -47,4 +47,5 @@ async def step(name: str, call: Callable[[], Awaitable[T]]) -> T:
     counts = _counts.setdefault(run, collections.Counter())
     counts[name] += 1
     key = f"{name} {counts[name]}"
-    return await run._step(key, work, [key], Policy())
+    result: T = await run._step(key, work, [key], Policy())
+    return result

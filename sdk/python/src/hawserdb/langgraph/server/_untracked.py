@@ -51,7 +51,8 @@ def _is_counter(value: object) -> bool:
 
 def _is_same(value: Any, given: object) -> bool:
     """Report whether a value equals a JSON value, and has the same types. This calls no comparison of the project's objects."""
-    if type(value) is not type(given):
+    has_same_type = type(value) is type(given)
+    if not has_same_type:
         return False
     if isinstance(given, dict):
         return list(value) == list(given) and all(_is_same(value[key], item) for key, item in given.items())
