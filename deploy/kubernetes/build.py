@@ -22,12 +22,28 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 REGISTRY = "registry.example"
 VERSION = "test"
 PREVIOUS_VERSION, PREVIOUS_COMMIT = "0.2.0", "8fa9f673"
-UNUSED_MODULES = {"__pycache__", "dist-packages", "ensurepip", "idlelib", "site-packages", "test", "tkinter"}
+UNUSED_MODULES = {
+    "__pycache__",
+    "dist-packages",
+    "ensurepip",
+    "idlelib",
+    "site-packages",
+    "test",
+    "tkinter",
+}
 
 
 def go_build(program: Path, module: Path, package: str) -> Path:
     """Compile a static program, and return its path."""
-    command = [os.environ.get("GO") or "go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", str(program), package]
+    command = [
+        os.environ.get("GO") or "go",
+        "build",
+        "-buildvcs=false",
+        "-ldflags=-s -w",
+        "-o",
+        str(program),
+        package,
+    ]
     subprocess.run(command, cwd=module, env={**os.environ, "CGO_ENABLED": "0"}, check=True)
     return program
 
@@ -38,10 +54,13 @@ def write_agent(archive: Path) -> None:
     modules = [
         file
         for file in library.rglob("*")
-        if file.suffix in (".py", ".so") and UNUSED_MODULES.isdisjoint(file.relative_to(library).parts)
+        if file.suffix in (".py", ".so")
+        and UNUSED_MODULES.isdisjoint(file.relative_to(library).parts)
     ]
     binaries = [python, *(file for file in modules if file.suffix == ".so")]
-    linked = subprocess.run(["ldd", *binaries], stdout=subprocess.PIPE, text=True, check=True).stdout
+    linked = subprocess.run(
+        ["ldd", *binaries], stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
     shared = {Path(name) for name in re.findall(r"(/\S+) \(0x", linked)}
     files = {os.path.normpath(file): file for file in (*modules, *shared)}
     source = CHECKOUT / "sdk/python/src"
@@ -56,9 +75,13 @@ def build_previous(out: Path) -> None:
     """Unpack the previous release into out/previous, and build its program and image."""
     source = out / "previous"
     source.mkdir()
-    archive = subprocess.run(["git", "archive", PREVIOUS_COMMIT], cwd=CHECKOUT, stdout=subprocess.PIPE, check=False)
+    archive = subprocess.run(
+        ["git", "archive", PREVIOUS_COMMIT], cwd=CHECKOUT, stdout=subprocess.PIPE, check=False
+    )
     if archive.returncode:
-        sys.exit(f'the upgrade test needs release {PREVIOUS_VERSION} from the git history; run "git fetch --unshallow"')
+        sys.exit(
+            f'the upgrade test needs release {PREVIOUS_VERSION} from the git history; run "git fetch --unshallow"'
+        )
     subprocess.run(["tar", "-xC", source], input=archive.stdout, check=True)
     program = go_build(source / "bin/hawser", source, "./cmd/hawser")
     write_program(out / "previous.tar", f"{REGISTRY}/hawser:{PREVIOUS_VERSION}", program)
@@ -71,7 +94,11 @@ def main(out: Path, *options: str) -> None:
         ("support", f"hawser-support:{VERSION}", ".", "./examples/support"),
         ("bucket", "bucket:1", "internal/backupstore/s3/servertest", "./bucket"),
     ):
-        write_program(out / f"{name}.tar", f"{REGISTRY}/{tag}", go_build(out / "bin" / name, CHECKOUT / module, package))
+        write_program(
+            out / f"{name}.tar",
+            f"{REGISTRY}/{tag}",
+            go_build(out / "bin" / name, CHECKOUT / module, package),
+        )
     write_agent(out / "crew.tar")
     if "--previous" in options:
         build_previous(out)

@@ -28,7 +28,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 def delete_namespace(shell: Shell) -> None:
     """Delete the test's namespace. With pods in it, Kubernetes would wait for half of their grace period."""
-    shell.run(f"kubectl --namespace {NAMESPACE} delete statefulset,deployment,job --all --cascade=orphan")
+    shell.run(
+        f"kubectl --namespace {NAMESPACE} delete statefulset,deployment,job --all --cascade=orphan"
+    )
     shell.run(f"kubectl --namespace {NAMESPACE} delete replicaset,pod --all --grace-period 1")
     shell.run(f"kubectl delete namespace {NAMESPACE} --ignore-not-found")
 
@@ -44,18 +46,31 @@ def shell(built: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[She
     """Load the images, and return a shell that can reach only the cluster of $TEST_KUBECONFIG."""
     directory = tmp_path_factory.mktemp("operator")
     shutil.copytree(CHECKOUT / "deploy", directory / "deploy")
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("HAWSER_", "HELM_", "KUBE", "AWS_"))}
+    env = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(("HAWSER_", "HELM_", "KUBE", "AWS_"))
+    }
     for archive in sorted(built.glob("*.tar")):
         Shell(Path.cwd(), env).run(f"{os.environ['TEST_LOAD']} {shlex.quote(str(archive))}")
     # The manual changes the current context, so it gets a copy of the kubeconfig.
     original = shlex.quote(str(Path(os.environ["TEST_KUBECONFIG"]).resolve(strict=True)))
     kubeconfig = directory / "kubeconfig"
     kubeconfig.touch(0o600)
-    kubeconfig.write_text(Shell(directory, env).run(f"kubectl --kubeconfig {original} config view --flatten --minify"))
-    env |= {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(directory / "cache"), "PATH": f"{built / 'bin'}:{env['PATH']}"}
+    kubeconfig.write_text(
+        Shell(directory, env).run(f"kubectl --kubeconfig {original} config view --flatten --minify")
+    )
+    env |= {
+        "KUBECONFIG": str(kubeconfig),
+        "KUBECACHEDIR": str(directory / "cache"),
+        "PATH": f"{built / 'bin'}:{env['PATH']}",
+    }
     shell = Shell(directory, env | {"REGISTRY": REGISTRY, "VERSION": VERSION})
     if shell.run(f"kubectl get namespace {NAMESPACE} --ignore-not-found"):
-        pytest.exit(f'the cluster already has a namespace "{NAMESPACE}"; this test needs a throwaway cluster', 1)
+        pytest.exit(
+            f'the cluster already has a namespace "{NAMESPACE}"; this test needs a throwaway cluster',
+            1,
+        )
     yield shell
     delete_namespace(shell)
 
@@ -78,7 +93,9 @@ class Site:
 
     def restrict(self) -> None:
         """Make Kubernetes reject pods that violate the Pod Security Standard "restricted"."""
-        self.shell.run(f"kubectl label namespace {NAMESPACE} pod-security.kubernetes.io/enforce=restricted")
+        self.shell.run(
+            f"kubectl label namespace {NAMESPACE} pod-security.kubernetes.io/enforce=restricted"
+        )
 
     def install(self) -> None:
         """Install three nodes and start the agent, as the manual describes."""
@@ -106,7 +123,9 @@ def site(shared_site: Site) -> Site:
 
 
 @pytest.fixture
-def watched(request: pytest.FixtureRequest, shared_site: Site) -> Callable[..., AbstractContextManager[None]]:
+def watched(
+    request: pytest.FixtureRequest, shared_site: Site
+) -> Callable[..., AbstractContextManager[None]]:
     """Return a context manager that checks the cluster and the agent after a step.
 
     After the step the cluster must be healthy, and have every acknowledged save. A planned step must fail no call.
@@ -124,7 +143,11 @@ def watched(request: pytest.FixtureRequest, shared_site: Site) -> Callable[..., 
         except BaseException:
             site.size = 0
             logs = "kubectl logs -l app.kubernetes.io/instance --all-containers --prefix --ignore-errors --tail 40"
-            print(site.shell.attempt(f"kubectl get pods,pvc -o wide; {logs}; kubectl logs deployment/crew --tail 10").stdout)
+            print(
+                site.shell.attempt(
+                    f"kubectl get pods,pvc -o wide; {logs}; kubectl logs deployment/crew --tail 10"
+                ).stdout
+            )
             raise
         steps, lost = site.saver.steps()[first:], site.saver.lost()
         failed = [each["failed"] for each in steps if "failed" in each]

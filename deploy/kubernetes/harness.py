@@ -28,8 +28,13 @@ Save = tuple[str, int, str]
 
 def manual(heading: str) -> list[str]:
     """Return the shell blocks below a heading of the Kubernetes pages."""
-    pages = "\n".join((CHECKOUT / "docs" / page).read_text() for page in ("kubernetes.md", "kubernetes-operations.md"))
-    (section,) = re.findall(rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", pages, re.MULTILINE | re.DOTALL)
+    pages = "\n".join(
+        (CHECKOUT / "docs" / page).read_text()
+        for page in ("kubernetes.md", "kubernetes-operations.md")
+    )
+    (section,) = re.findall(
+        rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", pages, re.MULTILINE | re.DOTALL
+    )
     blocks = re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     assert blocks, f"the section {heading!r} has no commands"
     return blocks
@@ -57,7 +62,11 @@ class Shell:
 
     def attempt(self, script: str, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run `script` until its first failing command."""
-        command, env, pipe = ["bash", "-eu", "-c", script], {**self.env, **variables}, subprocess.PIPE
+        command, env, pipe = (
+            ["bash", "-eu", "-c", script],
+            {**self.env, **variables},
+            subprocess.PIPE,
+        )
         with subprocess.Popen(
             command,
             cwd=self.directory,
@@ -78,7 +87,9 @@ class Shell:
     def run(self, script: str, **variables: str) -> str:
         """Run `script`, assert that it succeeds, and return its stdout."""
         done = self.attempt(script, **variables)
-        assert done.returncode == 0, f"exit code {done.returncode}:\n{script}\n{done.stdout}{done.stderr}"
+        assert done.returncode == 0, (
+            f"exit code {done.returncode}:\n{script}\n{done.stdout}{done.stderr}"
+        )
         return done.stdout
 
     def refused(self, script: str) -> str:
@@ -108,12 +119,17 @@ class Release:
 
     def pods(self) -> dict[str, Any]:
         """Return the pods of the nodes by name."""
-        listed = self.shell.json(f"kubectl get pods -l app.kubernetes.io/name=hawser,app.kubernetes.io/instance={self.name}")
+        listed = self.shell.json(
+            f"kubectl get pods -l app.kubernetes.io/name=hawser,app.kubernetes.io/instance={self.name}"
+        )
         return {pod["metadata"]["name"]: pod for pod in listed["items"]}
 
     def processes(self) -> dict[str, str]:
         """Return the container id of each node, which changes with every restart."""
-        return {name: pod["status"]["containerStatuses"][0]["containerID"] for name, pod in self.pods().items()}
+        return {
+            name: pod["status"]["containerStatuses"][0]["containerID"]
+            for name, pod in self.pods().items()
+        }
 
     def ask(self, command: str, pod: str = "") -> Any:
         """Run a hawser command in a pod, by default the first, and return its JSON output."""
@@ -124,11 +140,21 @@ class Release:
         pods = self.pods()
         assert sorted(pods) == [f"{self.name}-{i}" for i in range(size)]
         for name, pod in pods.items():
-            assert [c["ready"] for c in pod["status"].get("containerStatuses", [])] == [True], f"{name} is not ready"
-        expected = [(name, "voter", "alive", pod["status"]["podIP"] + ":7422") for name, pod in sorted(pods.items())]
+            assert [c["ready"] for c in pod["status"].get("containerStatuses", [])] == [True], (
+                f"{name} is not ready"
+            )
+        expected = [
+            (name, "voter", "alive", pod["status"]["podIP"] + ":7422")
+            for name, pod in sorted(pods.items())
+        ]
         for name in pods:
-            status = self.ask(f"cluster status --endpoints {name}.{self.name}-nodes.{NAMESPACE}.svc:7420", name)
-            seen = sorted((m["name"], m["role"], m["liveness"], m["gossip_address"]) for m in status["members"])
+            status = self.ask(
+                f"cluster status --endpoints {name}.{self.name}-nodes.{NAMESPACE}.svc:7420", name
+            )
+            seen = sorted(
+                (m["name"], m["role"], m["liveness"], m["gossip_address"])
+                for m in status["members"]
+            )
             assert seen == expected, f"{name} sees {seen}, not {expected}"
         for name in {min(pods), max(pods)}:
             report = self.ask("doctor --patience 10s", name)
@@ -152,7 +178,9 @@ class Saver:
 
     def steps(self) -> list[dict[str, Any]]:
         """Return the outcome of every step of the current pod."""
-        return [json.loads(line) for line in self.shell.run("kubectl logs deployment/crew").splitlines()]
+        return [
+            json.loads(line) for line in self.shell.run("kubectl logs deployment/crew").splitlines()
+        ]
 
     def acknowledged(self) -> set[Save]:
         """Return the saves that the cluster has acknowledged."""
@@ -164,7 +192,9 @@ class Saver:
         eventually(lambda: before.update(self.acknowledged()))
 
         def check() -> None:
-            assert len({agent for agent, _, _ in self.acknowledged() - before}) == 2, self.steps()[-4:]
+            assert len({agent for agent, _, _ in self.acknowledged() - before}) == 2, self.steps()[
+                -4:
+            ]
 
         eventually(check)
 

@@ -31,7 +31,13 @@ def pack(files: Mapping[str, bytes]) -> bytes:
     return packed.getvalue()
 
 
-def write_image(archive: Path, tag: str, files: Mapping[str, Path], entrypoint: Sequence[str], env: Sequence[str] = ()) -> None:
+def write_image(
+    archive: Path,
+    tag: str,
+    files: Mapping[str, Path],
+    entrypoint: Sequence[str],
+    env: Sequence[str] = (),
+) -> None:
     """Write an image for this host's architecture. `files` maps paths in the image to files of the host."""
     layer = pack({name: source.read_bytes() for name, source in files.items()})
     config = {
@@ -41,7 +47,11 @@ def write_image(archive: Path, tag: str, files: Mapping[str, Path], entrypoint: 
         "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest()]},
     }
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
-    parts = {"manifest.json": json.dumps(manifest).encode(), "config.json": json.dumps(config).encode(), "layer.tar": layer}
+    parts = {
+        "manifest.json": json.dumps(manifest).encode(),
+        "config.json": json.dumps(config).encode(),
+        "layer.tar": layer,
+    }
     archive.write_bytes(pack(parts))
 
 

@@ -47,10 +47,16 @@ def save_forever(name: str, keeps_client: bool) -> None:
 
 def print_versions() -> None:
     """Print the versions that the cluster has, in the same form as the log."""
-    print(json.dumps([[name, v.number, v.sha256] for name in AGENTS for v in Hawser().agent(name).versions()]))
+    print(
+        json.dumps(
+            [[name, v.number, v.sha256] for name in AGENTS for v in Hawser().agent(name).versions()]
+        )
+    )
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # process 1 of a container ignores the signal by default
+    signal.signal(
+        signal.SIGTERM, lambda *_: sys.exit()
+    )  # process 1 of a container ignores the signal by default
     threading.Thread(target=save_forever, args=(AGENTS[0], True), daemon=True).start()
     save_forever(AGENTS[1], False)

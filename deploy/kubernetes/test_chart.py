@@ -29,9 +29,20 @@ VALUES_OF_0_2_0 = {
     "serviceAccount": {"create": True, "annotations": {"team": "ai"}},
     "networkPolicy": {"clients": [{"podSelector": {"matchLabels": {"app": "crew"}}}]},
     "settings": {"HAWSER_MIN_FREE_DISK": 1000000000, "HAWSER_BACKUP_TO": "/backups"},
-    "extraEnv": [{"name": "AWS_ACCESS_KEY_ID", "valueFrom": {"secretKeyRef": {"name": "bucket", "key": "id"}}}],
-    "extraVolumes": [{"name": "backups", "persistentVolumeClaim": {"claimName": "archives"}}, {"name": "tmp", "emptyDir": {}}],
-    "extraVolumeMounts": [{"name": "backups", "mountPath": "/backups"}, {"name": "tmp", "mountPath": "/tmp/"}],
+    "extraEnv": [
+        {
+            "name": "AWS_ACCESS_KEY_ID",
+            "valueFrom": {"secretKeyRef": {"name": "bucket", "key": "id"}},
+        }
+    ],
+    "extraVolumes": [
+        {"name": "backups", "persistentVolumeClaim": {"claimName": "archives"}},
+        {"name": "tmp", "emptyDir": {}},
+    ],
+    "extraVolumeMounts": [
+        {"name": "backups", "mountPath": "/backups"},
+        {"name": "tmp", "mountPath": "/tmp/"},
+    ],
 }
 NEWER_VALUES = {
     "fullnameOverride": "store",
@@ -39,7 +50,9 @@ NEWER_VALUES = {
     "commonLabels": {"team": "ai", "app.kubernetes.io/name": "other"},
     "podLabels": {"tier": "data"},
     "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": ZONES}},
-    "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}],
+    "topologySpreadConstraints": [
+        {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
+    ],
     "podSecurityContext": {"runAsUser": None, "fsGroup": 1000},
     "initContainers": [{"name": "first", "image": "registry.example/first:1"}],
     "service": {
@@ -48,21 +61,34 @@ NEWER_VALUES = {
         "loadBalancerSourceRanges": ["10.0.0.0/8"],
         "extraHosts": ["h.example"],
     },
-    "backup": {"to": "s3://b/p?region=r&path-style=true", "keep": 0, "incrementalEvery": "1m", "secretName": "bucket"},
+    "backup": {
+        "to": "s3://b/p?region=r&path-style=true",
+        "keep": 0,
+        "incrementalEvery": "1m",
+        "secretName": "bucket",
+    },
     "restore": {"from": "s3://b/p/a.hawser?region=r", "continues": True},
 }
 
 
 def helm(*arguments, values, chart=CHART):
     command = ["helm", *arguments, chart, "--values", "-"]
-    return subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
+    return subprocess.run(
+        command, input=json.dumps(values), capture_output=True, text=True, check=False
+    )
 
 
 def render(values, *options, chart=CHART):
     """Return the resources by "kind/name"."""
-    done = helm("template", "--kube-version", "1.33", *options, "hawser", values=TLS | values, chart=chart)
+    done = helm(
+        "template", "--kube-version", "1.33", *options, "hawser", values=TLS | values, chart=chart
+    )
     assert done.returncode == 0, done.stderr
-    return {f"{each['kind']}/{each['metadata']['name']}": each for each in yaml.safe_load_all(done.stdout) if each}
+    return {
+        f"{each['kind']}/{each['metadata']['name']}": each
+        for each in yaml.safe_load_all(done.stdout)
+        if each
+    }
 
 
 def pod(resource):
@@ -76,7 +102,10 @@ def env(resource):
 
 
 def validate(file):
-    subprocess.run([Path(sys.executable).with_name("kubernetes-validate"), "--strict", "--quiet", file], check=True)
+    subprocess.run(
+        [Path(sys.executable).with_name("kubernetes-validate"), "--strict", "--quiet", file],
+        check=True,
+    )
 
 
 @pytest.mark.parametrize(
@@ -89,7 +118,9 @@ def validate(file):
     ],
 )
 def test_resources_match_the_schemas_of_kubernetes(values, tmp_path):
-    linted = helm("lint", "--strict", "--kube-version", "1.33", values=TLS | values | {"recovery": {}})
+    linted = helm(
+        "lint", "--strict", "--kube-version", "1.33", values=TLS | values | {"recovery": {}}
+    )
     assert linted.returncode == 0, linted.stdout
     resources = render(values, "--is-upgrade").values()
     (tmp_path / "all.yaml").write_text(yaml.safe_dump_all(resources))
@@ -99,7 +130,9 @@ def test_resources_match_the_schemas_of_kubernetes(values, tmp_path):
         assert len(set(volumes)) == len(volumes)
         for container in spec["containers"]:
             assert {each["name"] for each in container["volumeMounts"]} <= {*volumes, "data"}
-            assert len({Path(each["mountPath"]) for each in container["volumeMounts"]}) == len(container["volumeMounts"])
+            assert len({Path(each["mountPath"]) for each in container["volumeMounts"]}) == len(
+                container["volumeMounts"]
+            )
 
 
 def test_example_agents_match_the_schemas_of_kubernetes():
@@ -110,7 +143,10 @@ def test_reuse_values_from_0_2_0(tmp_path):
     # With --reuse-values, Helm renders the new templates with the defaults of the old chart.
     old = shutil.copytree(CHART, tmp_path / "hawser")
     shutil.copy(HERE / "values-0.2.0.yaml", old / "values.yaml")
-    reused, fresh = render(VALUES_OF_0_2_0, "--is-upgrade", chart=old), render(VALUES_OF_0_2_0, "--is-upgrade")
+    reused, fresh = (
+        render(VALUES_OF_0_2_0, "--is-upgrade", chart=old),
+        render(VALUES_OF_0_2_0, "--is-upgrade"),
+    )
     assert fresh["Service/hawser"]["spec"].pop("type") == "ClusterIP"
     assert reused == fresh
 
@@ -124,12 +160,17 @@ def test_immutable_fields_are_those_of_0_2_0():
 
 
 def test_scaling_restarts_no_node():
-    one, *others = (render({"replicas": count})["StatefulSet/hawser"]["spec"]["template"] for count in (1, 3, 5))
+    one, *others = (
+        render({"replicas": count})["StatefulSet/hawser"]["spec"]["template"] for count in (1, 3, 5)
+    )
     assert others == [one, one]
 
 
 def test_settings_replace_variables_of_the_chart():
-    values = {"settings": {"HAWSER_HTTP_HOST": "a,b", "HAWSER_NAME": "x"}, "extraEnv": [{"name": "HAWSER_NAME", "value": "y"}]}
+    values = {
+        "settings": {"HAWSER_HTTP_HOST": "a,b", "HAWSER_NAME": "x"},
+        "extraEnv": [{"name": "HAWSER_NAME", "value": "y"}],
+    }
     variables = env(render(values)["StatefulSet/hawser"])
     assert (variables["HAWSER_HTTP_HOST"], variables["HAWSER_NAME"]) == ("a,b", "y")
     assert list(variables) == list(env(render({})["StatefulSet/hawser"]))
@@ -156,26 +197,43 @@ def test_newer_values():
     spec = pod(nodes)
     assert all(each["metadata"]["name"].startswith("store") for each in resources.values())
     assert all(each["metadata"]["labels"]["team"] == "ai" for each in resources.values())
-    assert nodes["spec"]["template"]["metadata"]["labels"] == SELECTOR | {"team": "ai", "tier": "data"}
+    assert nodes["spec"]["template"]["metadata"]["labels"] == SELECTOR | {
+        "team": "ai",
+        "tier": "data",
+    }
     assert spec["containers"][0]["image"] == "hawser:latest@sha256:" + "a" * 64
     assert set(spec["affinity"]) == {"nodeAffinity", "podAntiAffinity"}
     assert spec["topologySpreadConstraints"][0]["labelSelector"] == {"matchLabels": SELECTOR}
     assert spec["securityContext"]["fsGroup"] == 1000
     assert spec["securityContext"].get("runAsUser") is None
     assert spec["initContainers"] == NEWER_VALUES["initContainers"]
-    assert {"store", "store.default.svc.cluster.local", "h.example"} <= set(env(nodes)["HAWSER_HTTP_HOST"].split(","))
-    assert (env(nodes)["HAWSER_BACKUP_TO"], env(nodes)["HAWSER_BACKUP_KEEP"]) == (NEWER_VALUES["backup"]["to"], "0")
+    assert {"store", "store.default.svc.cluster.local", "h.example"} <= set(
+        env(nodes)["HAWSER_HTTP_HOST"].split(",")
+    )
+    assert (env(nodes)["HAWSER_BACKUP_TO"], env(nodes)["HAWSER_BACKUP_KEEP"]) == (
+        NEWER_VALUES["backup"]["to"],
+        "0",
+    )
     assert env(nodes)["HAWSER_BACKUP_INCREMENTAL_EVERY"] == "1m"
     assert resources["Service/store"]["spec"]["type"] == "LoadBalancer"
     assert resources["ConfigMap/store-members"]["data"]["HAWSER_AWAIT_ARCHIVE"] == "true"
-    assert pod(resources["Job/store-restore"])["containers"][0]["args"][-2:] == ["--continues", "archive"]
+    assert pod(resources["Job/store-restore"])["containers"][0]["args"][-2:] == [
+        "--continues",
+        "archive",
+    ]
 
 
 def test_only_the_name_without_a_registry_is_never_pulled():
     def policy(**image):
-        return pod(render({"image": image})["StatefulSet/hawser"])["containers"][0]["imagePullPolicy"]
+        return pod(render({"image": image})["StatefulSet/hawser"])["containers"][0][
+            "imagePullPolicy"
+        ]
 
-    assert (policy(), policy(repository="registry.example/hawser"), policy(pullPolicy="Always")) == (
+    assert (
+        policy(),
+        policy(repository="registry.example/hawser"),
+        policy(pullPolicy="Always"),
+    ) == (
         "Never",
         "IfNotPresent",
         "Always",
@@ -189,7 +247,10 @@ def test_nodes_are_promoted_unless_the_values_set_the_voters():
 
 def test_old_kubernetes_gets_no_sleep_action():
     assert "lifecycle" in pod(render({})["StatefulSet/hawser"])["containers"][0]
-    assert "lifecycle" not in pod(render({}, "--kube-version", "1.29")["StatefulSet/hawser"])["containers"][0]
+    assert (
+        "lifecycle"
+        not in pod(render({}, "--kube-version", "1.29")["StatefulSet/hawser"])["containers"][0]
+    )
 
 
 def test_network_policy_admits_the_jobs():
@@ -204,18 +265,24 @@ def test_network_policy_admits_the_jobs():
 
 
 def test_monitoring_as_in_the_manual():
-    (values,) = re.findall(r"```yaml\n(monitoring:.*?)```", (HERE / "../../docs/kubernetes.md").read_text(), re.DOTALL)
+    (values,) = re.findall(
+        r"```yaml\n(monitoring:.*?)```", (HERE / "../../docs/kubernetes.md").read_text(), re.DOTALL
+    )
     resources = render(yaml.safe_load(values))
-    assert resources["PrometheusRule/hawser"]["spec"] == yaml.safe_load((CHART / "files/hawser.rules.yaml").read_text())
+    assert resources["PrometheusRule/hawser"]["spec"] == yaml.safe_load(
+        (CHART / "files/hawser.rules.yaml").read_text()
+    )
     dashboard = resources["ConfigMap/hawser-dashboard"]
-    assert json.loads(dashboard["data"]["hawser.json"]) == json.loads((CHART / "files/hawser.dashboard.json").read_text())
+    assert json.loads(dashboard["data"]["hawser.json"]) == json.loads(
+        (CHART / "files/hawser.dashboard.json").read_text()
+    )
     assert dashboard["metadata"]["labels"]["grafana_dashboard"] == "1"
     monitor = resources["PodMonitor/hawser"]
     assert monitor["metadata"]["labels"]["release"] == "prometheus"
     assert monitor["spec"]["selector"] == {"matchLabels": SELECTOR}
-    assert {"action": "replace", "targetLabel": "job", "replacement": "hawser"} in monitor["spec"]["podMetricsEndpoints"][0][
-        "relabelings"
-    ]
+    assert {"action": "replace", "targetLabel": "job", "replacement": "hawser"} in monitor["spec"][
+        "podMetricsEndpoints"
+    ][0]["relabelings"]
 
 
 @pytest.mark.parametrize(

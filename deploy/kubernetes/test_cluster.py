@@ -19,13 +19,20 @@ def test_upgrade(shared_site, watched, built):
     site.reset()
     # The previous release is installed as its own manual describes: its certificate lists the pods.
     hosts = ",".join([f"hawser.{NAMESPACE}.svc", *POD_NAMES])
-    shell.type(re.sub("--host .*", f"--host {hosts}", manual("Install")[0]), PATH=f"{built}/previous/bin:{shell.env['PATH']}")
+    shell.type(
+        re.sub("--host .*", f"--host {hosts}", manual("Install")[0]),
+        PATH=f"{built}/previous/bin:{shell.env['PATH']}",
+    )
     site.restrict()
-    values = f"image.repository={REGISTRY}/hawser,image.tag={PREVIOUS_VERSION},tls.secretName=hawser-tls"
+    values = (
+        f"image.repository={REGISTRY}/hawser,image.tag={PREVIOUS_VERSION},tls.secretName=hawser-tls"
+    )
     shell.type(f"helm install hawser {built}/previous/deploy/hawser --set {values} --wait\n")
     # The Service of that release rejects HTTP calls.
     urls = ",".join(f"https://{name}:7480" for name in POD_NAMES)
-    shell.type("".join(manual("Connect an agent")).replace(f"https://hawser.{NAMESPACE}.svc:7480", urls))
+    shell.type(
+        "".join(manual("Connect an agent")).replace(f"https://hawser.{NAMESPACE}.svc:7480", urls)
+    )
     before = site.release.ask("cluster status")
     with watched():
         site.size = 3
@@ -42,20 +49,28 @@ def test_install(site, watched):
         assert f"HAWSER_URL=https://hawser.{NAMESPACE}.svc:7480" in site.notes
         assert "saved and restored through" in site.notes
         for host in ("hawser", f"hawser.{NAMESPACE}.svc.cluster.local", POD_NAMES[2]):
-            site.saver.python(f"import hawserdb; hawserdb.Hawser('https://{host}:7480').agent('crew/new-client').show()")
+            site.saver.python(
+                f"import hawserdb; hawserdb.Hawser('https://{host}:7480').agent('crew/new-client').show()"
+            )
         # The PodMonitor scrapes a pod's IP address, without TLS and without a token.
         address = site.release.pods()["hawser-0"]["status"]["podIP"]
         metrics = site.saver.python(
             f"import urllib.request as r; print(r.urlopen('http://{address}:7480/metrics').read().decode())"
         )
         assert "\nhawser_ready 1" in metrics
-        assert "WARN" not in "".join(line for line in site.shell.run("kubectl logs hawser-0").splitlines() if "secret" in line)
+        assert "WARN" not in "".join(
+            line
+            for line in site.shell.run("kubectl logs hawser-0").splitlines()
+            if "secret" in line
+        )
 
 
 def test_example(site, watched):
     def ask(count):
         request = "r.urlopen('http://support-web/ask/alice', b'Where is my parcel?', 60).read()"
-        return site.saver.python(f"import urllib.request as r\nfor _ in range({count}): print({request}.decode().split('.')[0])")
+        return site.saver.python(
+            f"import urllib.request as r\nfor _ in range({count}): print({request}.decode().split('.')[0])"
+        )
 
     with watched():
         site.shell.type(*manual("Run the example agents"))
@@ -86,7 +101,9 @@ def test_drain(site, watched):
         try:
             shell.type(drain, MACHINE=machines[drained])
             # The volume is local, so the node stays down.
-            report = json.loads(shell.attempt(f"kubectl exec {second} -- hawser doctor -o json").stdout)
+            report = json.loads(
+                shell.attempt(f"kubectl exec {second} -- hawser doctor -o json").stdout
+            )
             assert sum(node["answers"] for node in report["nodes"]) == site.size - 1
             assert drained in shell.refused(f"kubectl exec {second} -- hawser doctor")
             evict = f"kubectl drain {machines[second]} --pod-selector app.kubernetes.io/name=hawser --delete-emptydir-data"
@@ -114,7 +131,9 @@ def test_rotate_secret(site, watched):
 def test_renew_certificate(site, watched):
     def check_served():
         for name in POD_NAMES:
-            served = site.saver.python(f"import ssl; print(ssl.get_server_certificate(('{name}', 7480)))")
+            served = site.saver.python(
+                f"import ssl; print(ssl.get_server_certificate(('{name}', 7480)))"
+            )
             assert ssl.PEM_cert_to_DER_cert(served) == ssl.PEM_cert_to_DER_cert(file.read_text())
 
     file = site.shell.directory / "keys/node.pem"
@@ -130,25 +149,43 @@ def test_enlarge(site, watched):
     shell = site.shell
     # Kubernetes then accepts the larger claims. The test does not need a driver that resizes them.
     storage_class = shell.json("kubectl get pvc data-hawser-0")["spec"]["storageClassName"]
-    shell.run(f"kubectl patch storageclass {storage_class} -p '{json.dumps({'allowVolumeExpansion': True})}'")
+    shell.run(
+        f"kubectl patch storageclass {storage_class} -p '{json.dumps({'allowVolumeExpansion': True})}'"
+    )
     with watched():
-        assert "Enlarge the volumes" in shell.refused("helm upgrade hawser deploy/hawser --reuse-values --set storage.size=40Gi")
-        shell.run("helm upgrade hawser deploy/hawser --reuse-values --set storage.size=20480Mi --dry-run=server")
+        assert "Enlarge the volumes" in shell.refused(
+            "helm upgrade hawser deploy/hawser --reuse-values --set storage.size=40Gi"
+        )
+        shell.run(
+            "helm upgrade hawser deploy/hawser --reuse-values --set storage.size=20480Mi --dry-run=server"
+        )
         shell.type(*manual("Enlarge the volumes"))
-    claims = [shell.json("kubectl get pvc data-hawser-2"), *shell.json("kubectl get sts hawser")["spec"]["volumeClaimTemplates"]]
-    assert [claim["spec"]["resources"]["requests"]["storage"] for claim in claims] == ["40Gi", "40Gi"]
+    claims = [
+        shell.json("kubectl get pvc data-hawser-2"),
+        *shell.json("kubectl get sts hawser")["spec"]["volumeClaimTemplates"],
+    ]
+    assert [claim["spec"]["resources"]["requests"]["storage"] for claim in claims] == [
+        "40Gi",
+        "40Gi",
+    ]
 
 
 def test_backup(site, watched):
     shell, copy = site.shell, Release(site.shell, "copy")
     security = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
     security |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
-    overrides = json.dumps({"spec": {"containers": [{"name": "bucket", "securityContext": security}]}})
+    overrides = json.dumps(
+        {"spec": {"containers": [{"name": "bucket", "securityContext": security}]}}
+    )
     shell.run(
         f"kubectl run bucket --image {REGISTRY}/bucket:1 --port 9000 --expose --override-type strategic --overrides '{overrides}'"
     )
     endpoint = "?endpoint=http://bucket:9000"
-    variables = {"BUCKET": "s3://backups/hawser" + endpoint, "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "key"}
+    variables = {
+        "BUCKET": "s3://backups/hawser" + endpoint,
+        "AWS_ACCESS_KEY_ID": "id",
+        "AWS_SECRET_ACCESS_KEY": "key",
+    }
     schedule, now = manual("Back up")
     with watched():
         shell.type(schedule, **variables)
@@ -158,25 +195,33 @@ def test_backup(site, watched):
     with watched("restore"):
         newest = site.release.ask("backup list")[0]
         variables["ARCHIVE"] = f"s3://backups/hawser/{newest['name']}{endpoint}"
-        assert "0 added, 0 removed, 0 changed" in shell.type(*manual("Restore into a new release"), **variables)
+        assert "0 added, 0 removed, 0 changed" in shell.type(
+            *manual("Restore into a new release"), **variables
+        )
         copy.await_health(3)
         # The agent's token is part of the archive.
         shell.run(
             'kubectl exec -i deployment/crew -- python -c \'open("/dev/shm/ca", "w").write(open(0).read())\' <copy-keys/ca.pem'
         )
         settings = f"import os; os.environ.update(HAWSER_URL='https://copy.{NAMESPACE}.svc:7480', HAWSER_TLS_CA='/dev/shm/ca')"
-        restored = json.loads(site.saver.python(f"{settings}; import saver; saver.print_versions()"))
+        restored = json.loads(
+            site.saver.python(f"{settings}; import saver; saver.print_versions()")
+        )
         assert archived <= {tuple(version) for version in restored}
         # The new release wrote no archive while it was empty.
         for archive in copy.ask("backup list"):
             if archive["complete"] and archive["cluster"] != newest["cluster"]:
                 assert archive["size"] > newest["size"] / 2, archive
-        shell.run("helm uninstall copy --wait && kubectl delete pvc -l app.kubernetes.io/instance=copy")
+        shell.run(
+            "helm uninstall copy --wait && kubectl delete pvc -l app.kubernetes.io/instance=copy"
+        )
 
 
 def test_scale(site, watched):
     shell = site.shell
-    machines = [node for node in shell.json("kubectl get nodes")["items"] if not node["spec"].get("taints")]
+    machines = [
+        node for node in shell.json("kubectl get nodes")["items"] if not node["spec"].get("taints")
+    ]
     assert len(machines) >= 5, "this scenario needs five machines that accept pods"
     before = site.release.processes()
     (grow,), (shrink,) = manual("Add nodes"), manual("Remove nodes")
@@ -186,7 +231,9 @@ def test_scale(site, watched):
         shell.type(grow)
     with watched("5 to 3"):
         shell.type(f"if {lower.strip()}; then exit 1; fi\n")
-        assert "hawser cluster remove hawser-4" in shell.run("kubectl logs job/hawser-all-nodes-ready --all-containers")
+        assert "hawser cluster remove hawser-4" in shell.run(
+            "kubectl logs job/hawser-all-nodes-ready --all-containers"
+        )
         site.release.await_health(5)
         site.size = 3
         shell.type(*remove, lower)
@@ -214,7 +261,10 @@ def test_lost_majority(site, watched):
     inspect, recover, start = manual("Recover from a lost majority")
 
     def check_applied():
-        assert site.release.ask(f"cluster status --endpoints {POD_NAMES[0]}:7420")["applied_index"] >= committed
+        assert (
+            site.release.ask(f"cluster status --endpoints {POD_NAMES[0]}:7420")["applied_index"]
+            >= committed
+        )
 
     def check_diagnosis():
         assert "majority-lost" in shell.refused("kubectl exec hawser-0 -- hawser doctor")
@@ -222,7 +272,9 @@ def test_lost_majority(site, watched):
     with watched(is_planned=False):
         # hawser-0 has these saves, so the recovery must keep them.
         safe = site.saver.acknowledged()
-        committed = max(site.release.ask("cluster status", name)["commit_index"] for name in site.release.pods())
+        committed = max(
+            site.release.ask("cluster status", name)["commit_index"] for name in site.release.pods()
+        )
         eventually(check_applied)
         shell.run(f"kubectl delete pvc --wait=false {' '.join('data-' + name for name in victims)}")
         shell.run(f"kubectl delete pod {' '.join(victims)} --grace-period 1")
@@ -241,7 +293,12 @@ def test_uninstall(site, watched):
     shell.run("helm get values hawser -o yaml >values.yaml")
     with watched("and install again", is_planned=False):
         shell.type(uninstall)
-        assert shell.run("kubectl get all,configmap,networkpolicy,pdb -l app.kubernetes.io/instance=hawser -o name") == ""
+        assert (
+            shell.run(
+                "kubectl get all,configmap,networkpolicy,pdb -l app.kubernetes.io/instance=hawser -o name"
+            )
+            == ""
+        )
         shell.type("helm install hawser deploy/hawser -f values.yaml --wait\n")
     site.size = 0
     shell.type(uninstall, delete_data)
@@ -252,10 +309,16 @@ def test_laptop(shared_site, initial):
     shell, release = shared_site.shell, Release(shared_site.shell, "laptop")
     shared_site.reset()
     shell.type(manual("Install")[0])
-    machine = next(node for node in shell.json("kubectl get nodes")["items"] if not node["spec"].get("taints"))
-    selector = json.dumps({"kubernetes.io/hostname": machine["metadata"]["labels"]["kubernetes.io/hostname"]})
+    machine = next(
+        node for node in shell.json("kubectl get nodes")["items"] if not node["spec"].get("taints")
+    )
+    selector = json.dumps(
+        {"kubernetes.io/hostname": machine["metadata"]["labels"]["kubernetes.io/hostname"]}
+    )
     (install,) = manual("On a laptop")
-    shell.type(f"{install.rstrip()} --set-json 'nodeSelector={selector}' --set replicas={initial}\n")
+    shell.type(
+        f"{install.rstrip()} --set-json 'nodeSelector={selector}' --set replicas={initial}\n"
+    )
     if initial == 1:
         shell.type("helm upgrade laptop deploy/hawser --reuse-values --set replicas=3 --wait\n")
     release.await_health(3)

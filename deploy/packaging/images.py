@@ -25,7 +25,9 @@ def engine() -> str:
     """Return the program that builds images."""
     found = os.environ.get("ENGINE") or shutil.which("podman") or shutil.which("docker")
     if not found:
-        sys.exit("images: install podman or docker, or set ENGINE to a program that takes their arguments")
+        sys.exit(
+            "images: install podman or docker, or set ENGINE to a program that takes their arguments"
+        )
     return found
 
 
@@ -59,7 +61,16 @@ def build_support(tag: str, processor: str) -> None:
     """Build the image of the example agents."""
     with tempfile.TemporaryDirectory() as staged:
         target = {"GOOS": "linux", "GOARCH": processor, "CGO_ENABLED": "0"}
-        run(GO, "build", "-buildvcs=false", "-trimpath", "-o", Path(staged, "support"), "./examples/support", **target)
+        run(
+            GO,
+            "build",
+            "-buildvcs=false",
+            "-trimpath",
+            "-o",
+            Path(staged, "support"),
+            "./examples/support",
+            **target,
+        )
         build(tag, "examples/support/Dockerfile", Path(staged), processor)
 
 

@@ -15,7 +15,10 @@ PLACES = {
     "deploy/hawser/Chart.yaml": [r"^version: ", r'^appVersion: "'],
     "sdk/python/pyproject.toml": [r'^version = "', r"hawserdb-server=="],
     "sdk/python/src/hawserdb/__init__.py": [r'^__version__ = "'],
-    "*/package*.json": [r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "', r'"hawserdb": "\^'],
+    "*/package*.json": [
+        r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "',
+        r'"hawserdb": "\^',
+    ],
     "*.md": [r"/path/to/hawserdb-(?:[a-z]+-)?", r"^REGISTRY=\S+ VERSION="],
 }
 

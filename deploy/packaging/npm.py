@@ -56,32 +56,60 @@ def tarball(folder: Path, name: str) -> Path:
 def pack_program(folder: Path, program: Path, system: str, processor: str) -> Path:
     """Write the package of a staged program, and return it."""
     manifest = program_manifest(system, processor)
-    members = [manifest_member(manifest), (f"package/{manifest['bin']['hawser']}", 0o755, program.read_bytes())]
+    members = [
+        manifest_member(manifest),
+        (f"package/{manifest['bin']['hawser']}", 0o755, program.read_bytes()),
+    ]
     for path, text in staged_licenses(program).items():
-        members.append((f"package/{path}" if path == "LICENSE" else f"package/licenses/{path}", 0o644, text))
+        members.append(
+            (f"package/{path}" if path == "LICENSE" else f"package/licenses/{path}", 0o644, text)
+        )
     return write_tar(tarball(folder, manifest["name"]), members, committed())
 
 
 def adapters() -> list[str]:
     """Return the names of all adapters."""
-    return sorted(file.parent.name.removeprefix("typescript-") for file in CHECKOUT.glob("sdk/typescript-*/package.json"))
+    return sorted(
+        file.parent.name.removeprefix("typescript-")
+        for file in CHECKOUT.glob("sdk/typescript-*/package.json")
+    )
 
 
 def pack_libraries(folder: Path, chosen: list[str]) -> list[Path]:
     """Write the packages of hawserdb and of the chosen adapters, and return them in that order."""
-    npm = shutil.which("npm") or sys.exit("building the npm packages requires Node.js 20 or newer, with npm")
+    npm = shutil.which("npm") or sys.exit(
+        "building the npm packages requires Node.js 20 or newer, with npm"
+    )
     packed = []
     # The build runs in a copy, so that no stale file in a dist folder reaches a package.
     with tempfile.TemporaryDirectory() as temporary:
         for name in ["typescript", *(f"typescript-{adapter}" for adapter in chosen)]:
             print(f"packing sdk/{name}", file=sys.stderr)
             copy = Path(temporary, name)
-            shutil.copytree(CHECKOUT / "sdk" / name, copy, ignore=shutil.ignore_patterns("node_modules", "dist", "trial"))
+            shutil.copytree(
+                CHECKOUT / "sdk" / name,
+                copy,
+                ignore=shutil.ignore_patterns("node_modules", "dist", "trial"),
+            )
             for command in (
-                ["ci", "--include=dev", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund"],
-                ["pack", "--ignore-scripts=false", "--pack-destination", str(folder)],  # its script compiles the package
+                [
+                    "ci",
+                    "--include=dev",
+                    "--prefer-offline",
+                    "--ignore-scripts",
+                    "--no-audit",
+                    "--no-fund",
+                ],
+                [
+                    "pack",
+                    "--ignore-scripts=false",
+                    "--pack-destination",
+                    str(folder),
+                ],  # its script compiles the package
             ):
-                subprocess.run([npm, *command, "--loglevel=error"], cwd=copy, stdout=sys.stderr, check=True)
+                subprocess.run(
+                    [npm, *command, "--loglevel=error"], cwd=copy, stdout=sys.stderr, check=True
+                )
             packed.append(tarball(folder, json.loads((copy / "package.json").read_bytes())["name"]))
     return packed
 
@@ -91,14 +119,22 @@ def add_platforms(library: Path) -> None:
     with tarfile.open(library) as tar:
         files = {entry.name: content.read() for entry in tar if (content := tar.extractfile(entry))}
     manifest = json.loads(files.pop(MANIFEST))
-    manifest["optionalDependencies"] = {program_manifest(*platform)["name"]: version() for platform in SYSTEMS}
-    write_tar(library, [manifest_member(manifest), *((path, 0o644, data) for path, data in files.items())], committed())
+    manifest["optionalDependencies"] = {
+        program_manifest(*platform)["name"]: version() for platform in SYSTEMS
+    }
+    write_tar(
+        library,
+        [manifest_member(manifest), *((path, 0o644, data) for path, data in files.items())],
+        committed(),
+    )
 
 
 def main(folder: Path, chosen: list[str]) -> None:
     """Replace the packages in a folder with hawserdb, the chosen adapters and the program for this machine."""
     if unknown := set(chosen) - set(adapters()):
-        sys.exit(f"unknown adapter {', '.join(sorted(unknown))}; choose from {', '.join(adapters())}")
+        sys.exit(
+            f"unknown adapter {', '.join(sorted(unknown))}; choose from {', '.join(adapters())}"
+        )
     folder.mkdir(parents=True, exist_ok=True)
     for old in folder.glob("hawserdb-*.tgz"):  # users install *.tgz
         old.unlink()

@@ -24,7 +24,9 @@ GO = os.environ.get("GO") or "go"
 def run(*command: str | Path, **variables: str) -> str:
     """Run a command in the checkout, with more variables in its environment, and return what it prints."""
     every = {**os.environ, **variables}
-    return subprocess.run(command, cwd=CHECKOUT, env=every, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return subprocess.run(
+        command, cwd=CHECKOUT, env=every, check=True, stdout=subprocess.PIPE, text=True
+    ).stdout
 
 
 def committed() -> int:
@@ -37,7 +39,9 @@ def version() -> str:
     number = release_version()
     tags = run("git", "tag", "--points-at", "HEAD", "--list", "v[0-9]*").split()
     if tags and f"v{number}" not in tags:
-        sys.exit(f"the commit is tagged {tags[0]}, but cmd/hawser/version.go sets the version {number}; correct one of them")
+        sys.exit(
+            f"the commit is tagged {tags[0]}, but cmd/hawser/version.go sets the version {number}; correct one of them"
+        )
     return number
 
 
@@ -54,4 +58,8 @@ def stage(folder: Path, system: str, processor: str) -> Path:
 def staged_licenses(program: Path) -> dict[str, bytes]:
     """Return the licenses that ``stage`` has put beside a program, by path."""
     folder = program.with_name("licenses")
-    return {file.relative_to(folder).as_posix(): file.read_bytes() for file in sorted(folder.rglob("*")) if file.is_file()}
+    return {
+        file.relative_to(folder).as_posix(): file.read_bytes()
+        for file in sorted(folder.rglob("*"))
+        if file.is_file()
+    }

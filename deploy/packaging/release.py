@@ -35,9 +35,19 @@ def release(folder: Path, systems: list[tuple[str, str]]) -> None:
     made = [*libraries, library_wheel(folder), chart(folder)]
     for system, processor in systems:
         with tempfile.TemporaryDirectory() as temporary:
-            made += build(folder / f"hawser_{version()}_{system}_{processor}", Path(temporary), system, processor)
+            made += build(
+                folder / f"hawser_{version()}_{system}_{processor}",
+                Path(temporary),
+                system,
+                processor,
+            )
     sums = folder / "SHA256SUMS"
-    sums.write_text("".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in sorted(made)))
+    sums.write_text(
+        "".join(
+            f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n"
+            for file in sorted(made)
+        )
+    )
     if key := os.environ.get("SIGNING_KEY"):
         sums.with_suffix(".sig").unlink(missing_ok=True)  # ssh-keygen would ask
         run("ssh-keygen", "-Y", "sign", "-f", Path(key).resolve(), "-n", "hawser", sums)
@@ -47,14 +57,26 @@ def release(folder: Path, systems: list[tuple[str, str]]) -> None:
 def library_wheel(folder: Path) -> Path:
     """Build the wheel of the Python package, and return it."""
     source = CHECKOUT / "sdk/python"
-    run(sys.executable, "-m", "pip", "wheel", "--no-deps", "--wheel-dir", folder, source, SOURCE_DATE_EPOCH=str(committed()))
+    run(
+        sys.executable,
+        "-m",
+        "pip",
+        "wheel",
+        "--no-deps",
+        "--wheel-dir",
+        folder,
+        source,
+        SOURCE_DATE_EPOCH=str(committed()),
+    )
     return folder / f"hawserdb-{version()}-py3-none-any.whl"
 
 
 def chart(folder: Path) -> Path:
     """Pack the Helm chart, and return it."""
     names = run("git", "ls-files", "deploy/hawser").splitlines()
-    files = [(name.removeprefix("deploy/"), 0o644, (CHECKOUT / name).read_bytes()) for name in names]
+    files = [
+        (name.removeprefix("deploy/"), 0o644, (CHECKOUT / name).read_bytes()) for name in names
+    ]
     return write_tar(folder / f"hawser-{version()}.tgz", files, committed())
 
 
@@ -62,17 +84,40 @@ def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]
     """Build the artefacts of one system, and return them. Names that no registry prescribes are target with a suffix."""
     program = prepare(staged, system, processor)
     parts = target.with_name(f"{target.name}.cdx.json")
-    run(GO, "run", CYCLONEDX, "bin", "-json", "-noserial", "-version", f"v{version()}", "-output", parts, program)
+    run(
+        GO,
+        "run",
+        CYCLONEDX,
+        "bin",
+        "-json",
+        "-noserial",
+        "-version",
+        f"v{version()}",
+        "-output",
+        parts,
+        program,
+    )
     write, suffix = (write_zip, "zip") if system == "windows" else (write_tar, "tar.gz")
     made = [
         parts,
-        write(target.with_name(f"{target.name}.{suffix}"), members(staged, target.name), committed()),
-        target.with_name(pack(target.parent, SYSTEMS[system, processor], program, staged_licenses(program))),
+        write(
+            target.with_name(f"{target.name}.{suffix}"), members(staged, target.name), committed()
+        ),
+        target.with_name(
+            pack(target.parent, SYSTEMS[system, processor], program, staged_licenses(program))
+        ),
         npm.pack_program(target.parent, program, system, processor),
     ]
     if system == "linux":
-        made += [package(target.with_name(f"{target.name}.{kind}"), kind, staged, processor) for kind in ("deb", "rpm")]
-        made.append(images.save(target.with_name(f"{target.name}.image.tar"), f"hawser:{version()}", processor))
+        made += [
+            package(target.with_name(f"{target.name}.{kind}"), kind, staged, processor)
+            for kind in ("deb", "rpm")
+        ]
+        made.append(
+            images.save(
+                target.with_name(f"{target.name}.image.tar"), f"hawser:{version()}", processor
+            )
+        )
     return made
 
 
@@ -82,7 +127,9 @@ def build_one(folder: Path, kind: str) -> Path:
     processor = run(GO, "env", "GOHOSTARCH").strip()
     with tempfile.TemporaryDirectory() as staged:
         prepare(Path(staged), "linux", processor)
-        return package(folder / f"hawser_{version()}_linux_{processor}.{kind}", kind, Path(staged), processor)
+        return package(
+            folder / f"hawser_{version()}_linux_{processor}.{kind}", kind, Path(staged), processor
+        )
 
 
 def prepare(staged: Path, system: str, processor: str) -> Path:
@@ -99,15 +146,36 @@ def members(staged: Path, name: str) -> list[Member]:
     """Return path, mode and content of all files for an archive, which has them in a folder of its name."""
     files = sorted(file for file in staged.rglob("*") if file.is_file())
     return [
-        (f"{name}/{file.relative_to(staged).as_posix()}", 0o755 if file.parent == staged else 0o644, file.read_bytes())
+        (
+            f"{name}/{file.relative_to(staged).as_posix()}",
+            0o755 if file.parent == staged else 0o644,
+            file.read_bytes(),
+        )
         for file in files
     ]
 
 
 def package(file: Path, kind: str, staged: Path, processor: str) -> Path:
     """Have nfpm write a package as nfpm.yaml describes it, and return it."""
-    variables = {"HAWSER": str(staged), "ARCH": processor, "VERSION": version(), "SOURCE_DATE_EPOCH": str(committed())}
-    run(GO, "run", NFPM, "package", "--config", "deploy/packaging/nfpm.yaml", "--packager", kind, "--target", file, **variables)
+    variables = {
+        "HAWSER": str(staged),
+        "ARCH": processor,
+        "VERSION": version(),
+        "SOURCE_DATE_EPOCH": str(committed()),
+    }
+    run(
+        GO,
+        "run",
+        NFPM,
+        "package",
+        "--config",
+        "deploy/packaging/nfpm.yaml",
+        "--packager",
+        kind,
+        "--target",
+        file,
+        **variables,
+    )
     return file
 
 
@@ -117,5 +185,7 @@ if __name__ == "__main__":
     else:
         known = {"/".join(platform): platform for platform in SYSTEMS}
         if unknown := set(sys.argv[2:]) - set(known):
-            sys.exit(f"unknown platform {', '.join(sorted(unknown))}; choose from {', '.join(known)}")
+            sys.exit(
+                f"unknown platform {', '.join(sorted(unknown))}; choose from {', '.join(known)}"
+            )
         release(Path(sys.argv[1]).resolve(), [known[name] for name in sys.argv[2:] or known])

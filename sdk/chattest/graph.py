@@ -14,7 +14,9 @@ from langchain_core.outputs import ChatGenerationChunk
 from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 
-world = httpx.AsyncClient(base_url=os.environ["WORLD_URL"], timeout=600, trust_env=False, headers={"Connection": "close"})
+world = httpx.AsyncClient(
+    base_url=os.environ["WORLD_URL"], timeout=600, trust_env=False, headers={"Connection": "close"}
+)
 
 
 async def _report(name: str) -> None:
@@ -22,7 +24,9 @@ async def _report(name: str) -> None:
 
 
 class _Echo(FakeListChatModel):
-    async def _astream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> AsyncIterator[ChatGenerationChunk]:
+    async def _astream(
+        self, messages: list[BaseMessage], *_: Any, **__: Any
+    ) -> AsyncIterator[ChatGenerationChunk]:
         yield ChatGenerationChunk(message=AIMessageChunk("You said"))
         await _report("model")
         yield ChatGenerationChunk(message=AIMessageChunk(f" {messages[-1].text}"))
@@ -31,13 +35,24 @@ class _Echo(FakeListChatModel):
 async def _pay(state: MessagesState) -> None:
     for name in ("rent", "tax") if state["messages"][-1].text == "pay" else ():
         action = {"name": "pay", "args": {"question": f"Pay the {name}?"}}
-        interrupt({"action_requests": [action], "review_configs": [{"action_name": "pay", "allowed_decisions": ["approve"]}]})
+        interrupt(
+            {
+                "action_requests": [action],
+                "review_configs": [{"action_name": "pay", "allowed_decisions": ["approve"]}],
+            }
+        )
         await _report(name)
 
 
 async def _answer(state: MessagesState) -> MessagesState:
-    model = _Echo(responses=[f"You said {state['messages'][-1].text}"])  # for a run that streams no tokens
+    model = _Echo(
+        responses=[f"You said {state['messages'][-1].text}"]
+    )  # for a run that streams no tokens
     return {"messages": [await model.ainvoke(state["messages"])]}
 
 
-builder = StateGraph(MessagesState).add_sequence([("pay", _pay), ("answer", _answer)]).add_edge(START, "pay")
+builder = (
+    StateGraph(MessagesState)
+    .add_sequence([("pay", _pay), ("answer", _answer)])
+    .add_edge(START, "pay")
+)

@@ -17,7 +17,11 @@ class _State(MessagesState):
 
 def _payment(name: str) -> Any:
     def pay(state: _State) -> dict[str, Any]:
-        return {"paid": [f"{name}: {interrupt(f'Pay the {name}?')}"]} if state["messages"][-1].text == "pay" else {}
+        return (
+            {"paid": [f"{name}: {interrupt(f'Pay the {name}?')}"]}
+            if state["messages"][-1].text == "pay"
+            else {}
+        )
 
     return pay
 
@@ -28,5 +32,7 @@ async def _answer(state: MessagesState) -> MessagesState:
 
 
 _reply = StateGraph(MessagesState).add_node("answer", _answer).add_edge(START, "answer").compile()
-builder = StateGraph(_State).add_sequence([("rent", _payment("rent")), ("tax", _payment("tax")), ("reply", _reply)])
+builder = StateGraph(_State).add_sequence(
+    [("rent", _payment("rent")), ("tax", _payment("tax")), ("reply", _reply)]
+)
 builder.add_edge(START, "rent")

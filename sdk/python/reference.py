@@ -17,7 +17,7 @@ HEAD = """\
 # Python reference
 
 `make reference` writes this page from the docstrings of the package. Begin with [the guide](../../docs/python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
-"""  # noqa: E501
+"""  # noqa: E501, RUF100
 # The documented modules, in the order of the page.
 EXPORTED = (
     "_client/client",
@@ -40,7 +40,17 @@ EXPORTED = (
 APART = {
     "durable": tuple(
         f"durable/{name}"
-        for name in ("__init__", "workflow", "decorator", "limit", "run", "handle", "inspection", "control", "aio")
+        for name in (
+            "__init__",
+            "workflow",
+            "decorator",
+            "limit",
+            "run",
+            "handle",
+            "inspection",
+            "control",
+            "aio",
+        )
     ),
     "testing": ("testing/__init__",),
     "testing.workflows": ("testing/workflows",),
@@ -48,16 +58,25 @@ APART = {
 }
 # The framework adapters, each with the files that define its public names.
 ADAPTERS = {
-    "langgraph": tuple(f"langgraph/{name}" for name in ("__init__", "saver", "resumer", "errors", "store", "_migrate")),
+    "langgraph": tuple(
+        f"langgraph/{name}"
+        for name in ("__init__", "saver", "resumer", "errors", "store", "_migrate")
+    ),
     "langgraph.server": ("langgraph/server/__init__", "langgraph/server/_app"),
     "openai": tuple(f"openai/{name}" for name in ("__init__", "session", "runs")),
     "claude": ("claude",),
     "adk": ("adk/__init__",),
-    "pydantic_ai": tuple(f"pydantic_ai/{name}" for name in ("__init__", "conversations", "durability")),
+    "pydantic_ai": tuple(
+        f"pydantic_ai/{name}" for name in ("__init__", "conversations", "durability")
+    ),
     "langchain": ("langchain/__init__",),
     "a2a": ("a2a",),
 }
-BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users construct directly, besides the adapters
+BUILT = (
+    "Hawser",
+    "AsyncHawser",
+    "CallPolicy",
+)  # the classes that users construct directly, besides the adapters
 
 SECTION = re.compile(r"(Args|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 
@@ -77,14 +96,24 @@ def page() -> str:
     for module, files in (APART | ADAPTERS).items():
         parts.append(f"## hawserdb.{module}\n\n{about(parse(files[0]))}")
         names = exported(files[0]) if len(files) > 1 else set()
-        nodes = [node for file in files for node in parse(file).body if isinstance(node, (ast.ClassDef, Function))]
+        nodes = [
+            node
+            for file in files
+            for node in parse(file).body
+            if isinstance(node, (ast.ClassDef, Function))
+        ]
         private = {node.name: node for node in nodes if node.name.startswith("_")}
         for node in nodes:
             if node.name in private or (names and node.name not in names):
                 continue
             if isinstance(node, ast.ClassDef):
                 if module in ADAPTERS:  # a private base class may define the constructor
-                    node.body += [item for base in map(ast.unparse, node.bases) if base in private for item in private[base].body]
+                    node.body += [
+                        item
+                        for base in map(ast.unparse, node.bases)
+                        if base in private
+                        for item in private[base].body
+                    ]
                 parts += of_class(node, "###", f"{module}.")
             elif node.name != "main" and not is_marked(node, "overload"):
                 parts.append(f"### {module}.{node.name}\n\n{of_function(node)}")
@@ -98,15 +127,23 @@ def parse(module: str) -> ast.Module:
 
 def exported(module: str = "__init__") -> set[str]:
     """Return the names in ``__all__``."""
-    [names] = [n.value for n in parse(module).body if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == "__all__"]
+    [names] = [
+        n.value
+        for n in parse(module).body
+        if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == "__all__"
+    ]
     return set(ast.literal_eval(names))
 
 
 def of_class(node: ast.ClassDef, level: str, module: str) -> Iterator[str]:
     """Yield the parts of the page about a class."""
-    functions = [item for item in node.body if isinstance(item, Function) and not is_marked(item, "overload")]
+    functions = [
+        item for item in node.body if isinstance(item, Function) and not is_marked(item, "overload")
+    ]
     begin = [f for f in functions if f.name == "__init__"]
-    is_built = node.name in BUILT or (module.removesuffix(".") in ADAPTERS and node.name.startswith("Hawser"))
+    is_built = node.name in BUILT or (
+        module.removesuffix(".") in ADAPTERS and node.name.startswith("Hawser")
+    )
     call = f"`{node.name}{signature(begin[0])}`\n\n" if begin and is_built else ""
     yield f"{level} {module}{node.name}\n\n{call}{about(node)}"
     fields = [*attributes(node), *(field for f in begin for field in attributes(f) if field[1])]
@@ -122,13 +159,19 @@ def of_class(node: ast.ClassDef, level: str, module: str) -> Iterator[str]:
 def async_wrappers(node: ast.ClassDef) -> Iterator[str]:
     """Yield the blocking methods that a class wraps, as in ``save = _awaited(Agent.save)``."""
     for item in node.body:
-        if isinstance(item, ast.Assign) and (found := re.fullmatch(r"_(?:awaited|iterated)\((.*)\)", ast.unparse(item.value))):
+        if isinstance(item, ast.Assign) and (
+            found := re.fullmatch(r"_(?:awaited|iterated)\((.*)\)", ast.unparse(item.value))
+        ):
             yield found[1]
 
 
 def of_function(node: Function) -> str:
     """Return a function's signature and docstring."""
-    return about(node) if is_marked(node, "property") else f"`{node.name}{signature(node)}`\n\n{about(node)}"
+    return (
+        about(node)
+        if is_marked(node, "property")
+        else f"`{node.name}{signature(node)}`\n\n{about(node)}"
+    )
 
 
 def is_marked(node: Function, decorator: str) -> bool:
@@ -157,7 +200,11 @@ def attributes(node: ast.ClassDef | Function) -> Iterator[tuple[str, str]]:
             name = ast.unparse(item.targets[0]).removeprefix("self.")
         else:
             continue
-        text = after.value.value if isinstance(after, ast.Expr) and isinstance(after.value, ast.Constant) else ""
+        text = (
+            after.value.value
+            if isinstance(after, ast.Expr) and isinstance(after.value, ast.Constant)
+            else ""
+        )
         if not name.startswith("_"):
             yield name, markdown(str(text))
 
@@ -188,7 +235,9 @@ def paragraph(text: str) -> str:
     for item in re.split(r"\n(?=\S)", body):  # continuation lines are indented
         name, colon, description = item.partition(": ")
         if not colon:
-            sys.exit(f"an entry of {title} in a docstring must have the form 'name: description', not {item!r}")
+            sys.exit(
+                f"an entry of {title} in a docstring must have the form 'name: description', not {item!r}"
+            )
         items.append(f"- `{name}`: {paragraph(description)}")
     return f"**{title}:**\n\n" + "\n".join(items)
 
@@ -200,8 +249,13 @@ def link(page: str) -> str:
     def to(reference: re.Match[str]) -> str:
         name = reference[1]
         # A name is absolute, or relative to the enclosing class or module.
-        scope = [heading for heading, start in headings.items() if start < reference.start()][-1].split(".")
-        candidates = [name, *(".".join([*scope[:depth], name]) for depth in range(len(scope), 0, -1))]
+        scope = [heading for heading, start in headings.items() if start < reference.start()][
+            -1
+        ].split(".")
+        candidates = [
+            name,
+            *(".".join([*scope[:depth], name]) for depth in range(len(scope), 0, -1)),
+        ]
         target = next((found for found in candidates if found in headings), None)
         if target is None:
             sys.exit(f"a docstring refers to {name}, which is not in the reference")

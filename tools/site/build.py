@@ -38,7 +38,9 @@ def read_contents() -> Contents:
     contents: Contents = {}
     for section in (ROOT / "docs/SUMMARY.md").read_text(encoding="utf-8").split("\n## ")[1:]:
         found = re.findall(r"(?m)^- \[(.+?)\]\((.+?)\)", section)
-        contents[section.partition("\n")[0]] = [(title, posixpath.normpath(f"docs/{path}")) for title, path in found]
+        contents[section.partition("\n")[0]] = [
+            (title, posixpath.normpath(f"docs/{path}")) for title, path in found
+        ]
     return contents
 
 
@@ -55,18 +57,30 @@ class Site:
         """Prepare to write the pages of a table of contents, and all other pages in docs, to a folder."""
         self.folder = folder
         listed = {path for section in contents.values() for _, path in section}
-        unlisted = {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*.md")} - listed - {"docs/SUMMARY.md"}
+        unlisted = (
+            {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*.md")}
+            - listed
+            - {"docs/SUMMARY.md"}
+        )
         self._pages = {path for path in listed | unlisted if (ROOT / path).exists()}
-        self.errors = [f"docs/SUMMARY.md lists {path}, which does not exist" for path in sorted(listed - self._pages)]
+        self.errors = [
+            f"docs/SUMMARY.md lists {path}, which does not exist"
+            for path in sorted(listed - self._pages)
+        ]
         for path in sorted(unlisted):  # a page of a few lines only keeps an old address alive
-            if not path.startswith("docs/decisions/") and len((ROOT / path).read_text(encoding="utf-8").split()) > 60:
+            if (
+                not path.startswith("docs/decisions/")
+                and len((ROOT / path).read_text(encoding="utf-8").split()) > 60
+            ):
                 self.errors.append(f"{path} is missing from docs/SUMMARY.md")
 
     def copy_pages(self) -> None:
         """Copy all pages, and the pictures that they show."""
         for path in sorted(self._pages):
             text = (ROOT / path).read_text(encoding="utf-8")
-            self.write(site_path(path), pages.replace_links(text, functools.partial(self._resolve, path)))
+            self.write(
+                site_path(path), pages.replace_links(text, functools.partial(self._resolve, path))
+            )
 
     def write(self, path: str, text: str) -> None:
         """Add a page."""
@@ -87,12 +101,22 @@ class Site:
             shutil.copy(ROOT / target, self.folder / site_path(target))
         elif target not in self._pages:
             return SOURCE_URL + target + mark + anchor
-        return posixpath.relpath(site_path(target), posixpath.dirname(site_path(page)) or ".") + mark + anchor
+        return (
+            posixpath.relpath(site_path(target), posixpath.dirname(site_path(page)) or ".")
+            + mark
+            + anchor
+        )
 
 
 def write_typescript_reference(folder: Path) -> None:
     """Generate the TypeScript reference from the package's doc comments."""
-    command: list[str | Path] = [HERE / "node_modules/.bin/typedoc", "--options", HERE / "typedoc.json", "--out", folder]
+    command: list[str | Path] = [
+        HERE / "node_modules/.bin/typedoc",
+        "--options",
+        HERE / "typedoc.json",
+        "--out",
+        folder,
+    ]
     subprocess.run(command, check=True, timeout=TIMEOUT)
 
 
@@ -117,10 +141,18 @@ def render(source: Path, work: Path, contents: Contents) -> Path:
     for page in (work / "docs").rglob("*.md"):
         page.write_text(pages.for_generator(page.read_text(encoding="utf-8")), encoding="utf-8")
     shutil.copy(HERE / "node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js", work / "docs")
-    nav = [{section: [{title: path} for title, path in entries]} for section, entries in contents.items()]
+    nav = [
+        {section: [{title: path} for title, path in entries]}
+        for section, entries in contents.items()
+    ]
     settings = (HERE / "mkdocs.yml").read_text(encoding="utf-8")
     (work / "mkdocs.yml").write_text(f"{settings}nav: {json.dumps(nav)}\n", encoding="utf-8")
-    subprocess.run([sys.executable, "-m", "zensical", "build", "--clean"], cwd=work, check=True, timeout=TIMEOUT)
+    subprocess.run(
+        [sys.executable, "-m", "zensical", "build", "--clean"],
+        cwd=work,
+        check=True,
+        timeout=TIMEOUT,
+    )
     return work / "site"
 
 
@@ -132,10 +164,19 @@ def build(out: Path) -> list[str]:
         site.copy_pages()
         if site.errors:
             return site.errors
-        site.write("api/http.md", http_reference.page(json.loads((ROOT / "gateway/openapi.json").read_bytes())))
+        site.write(
+            "api/http.md",
+            http_reference.page(json.loads((ROOT / "gateway/openapi.json").read_bytes())),
+        )
         write_typescript_reference(site.folder / "api/typescript")
-        contents = {section: [(title, site_path(path)) for title, path in entries] for section, entries in contents.items()}
-        contents["Reference"] += [("TypeScript API", "api/typescript/index.md"), ("HTTP routes", "api/http.md")]
+        contents = {
+            section: [(title, site_path(path)) for title, path in entries]
+            for section, entries in contents.items()
+        }
+        contents["Reference"] += [
+            ("TypeScript API", "api/typescript/index.md"),
+            ("HTTP routes", "api/http.md"),
+        ]
         shutil.copytree(render(site.folder, Path(temporary), contents), out)
         write_llms_txt(site.folder, out, contents)
     return links.broken_links(out)
@@ -147,7 +188,9 @@ def main() -> None:
     shutil.rmtree(out, ignore_errors=True)
     if errors := build(out):
         sys.exit("\n".join(errors))
-    print(f"built {out}; to read it, run: python3 -m http.server --bind 127.0.0.1 --directory dist/site")
+    print(
+        f"built {out}; to read it, run: python3 -m http.server --bind 127.0.0.1 --directory dist/site"
+    )
 
 
 if __name__ == "__main__":

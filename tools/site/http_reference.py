@@ -14,7 +14,11 @@ Object = dict[str, Any]
 
 def page(document: Object) -> str:
     """Return a Markdown page with all routes and their objects."""
-    parts = ["# HTTP routes", "This page lists every route of the HTTP API. Start with [the guide](../http.md).", "## Routes"]
+    parts = [
+        "# HTTP routes",
+        "This page lists every route of the HTTP API. Start with [the guide](../http.md).",
+        "## Routes",
+    ]
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
             parts += [f"### `{method.upper()} {path}`", *_describe(operation)]
@@ -30,26 +34,39 @@ def _describe(operation: Object) -> Iterator[str]:
     yield _table(
         ("Parameter", "In", "Type", "Description"),
         (
-            (f"`{p['name']}`", p["in"], _type(p["schema"], p.get("required", False)), _text(p.get("description", "")))
+            (
+                f"`{p['name']}`",
+                p["in"],
+                _type(p["schema"], p.get("required", False)),
+                _text(p.get("description", "")),
+            )
             for p in operation.get("parameters", ())
         ),
     )
     if body := operation.get("requestBody"):
         yield f"Request body: {_content(body)}"
     responses = operation["responses"].items()
-    yield _table(("Status", "Body", "Description"), ((code, _content(r), _text(r.get("description", ""))) for code, r in responses))
+    yield _table(
+        ("Status", "Body", "Description"),
+        ((code, _content(r), _text(r.get("description", ""))) for code, r in responses),
+    )
 
 
 def _fields(schema: Object) -> str:
     required = schema.get("required", ())
     fields = schema.get("properties", {}).items()
-    rows = ((f"`{name}`", _type(field, name in required), _text(field.get("description", ""))) for name, field in fields)
+    rows = (
+        (f"`{name}`", _type(field, name in required), _text(field.get("description", "")))
+        for name, field in fields
+    )
     return _table(("Field", "Type", "Description"), rows)
 
 
 def _content(message: Object) -> str:
     bodies = message.get("content", {}).items()
-    return ", ".join(_type(body["schema"]) if kind.endswith("json") else f"`{kind}`" for kind, body in bodies)
+    return ", ".join(
+        _type(body["schema"]) if kind.endswith("json") else f"`{kind}`" for kind, body in bodies
+    )
 
 
 def _type(schema: Object, required: bool = False) -> str:
@@ -74,4 +91,8 @@ def _text(description: str) -> str:
 
 def _table(header: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
     body = list(rows)
-    return "\n".join(f"| {' | '.join(row)} |" for row in (header, ("---",) * len(header), *body)) if body else ""
+    return (
+        "\n".join(f"| {' | '.join(row)} |" for row in (header, ("---",) * len(header), *body))
+        if body
+        else ""
+    )

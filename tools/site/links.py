@@ -18,13 +18,23 @@ def broken_links(site: Path) -> list[str]:
     errors = []
     for path, text in sorted(pages.items()):
         article = re.search(r"(?s)<article.*</article>", text)
-        for link in sorted(set(re.findall(r'<(?:a|img)\b[^>]*? (?:href|src)="([^"]*)"', article[0] if article else ""))):
+        for link in sorted(
+            set(
+                re.findall(
+                    r'<(?:a|img)\b[^>]*? (?:href|src)="([^"]*)"', article[0] if article else ""
+                )
+            )
+        ):
             url = urllib.parse.urlsplit(html.unescape(link))
             if url.scheme or url.netloc:
                 continue
             target = (path.parent / urllib.parse.unquote(url.path)).resolve() if url.path else path
             if target.is_dir():
                 target /= "index.html"
-            if not target.exists() or (url.fragment and urllib.parse.unquote(url.fragment) not in anchors.get(target, ())):
-                errors.append(f"{path.relative_to(site.resolve())} links to {link}, which does not exist")
+            if not target.exists() or (
+                url.fragment and urllib.parse.unquote(url.fragment) not in anchors.get(target, ())
+            ):
+                errors.append(
+                    f"{path.relative_to(site.resolve())} links to {link}, which does not exist"
+                )
     return errors

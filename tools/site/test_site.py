@@ -20,6 +20,11 @@ def test_links_in_code_are_not_replaced():
 
 def test_missing_pages_and_anchors_are_reported(tmp_path):
     targets = ["b.html#here", "b.html#gone", "c.html", "https://example.com/"]
-    (tmp_path / "a.html").write_text("<article>" + "".join(f'<a href="{t}">' for t in targets) + "</article>")
+    (tmp_path / "a.html").write_text(
+        "<article>" + "".join(f'<a href="{t}">' for t in targets) + "</article>"
+    )
     (tmp_path / "b.html").write_text('<h2 id="here">')
-    assert [error.split()[3] for error in links.broken_links(tmp_path)] == ["b.html#gone,", "c.html,"]
+    assert [error.split()[3] for error in links.broken_links(tmp_path)] == [
+        "b.html#gone,",
+        "c.html,",
+    ]

@@ -39,7 +39,9 @@ def wait(what: str, check: Callable[[], object]) -> None:
 def firing() -> set[str] | None:
     """Return the alerts that fire, None while Prometheus does not answer."""
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{WATCHER}/api/v1/alerts", timeout=10) as answer:
+        with urllib.request.urlopen(
+            f"http://127.0.0.1:{WATCHER}/api/v1/alerts", timeout=10
+        ) as answer:
             alerts = json.load(answer)["data"]["alerts"]
     except OSError:
         return None
@@ -56,7 +58,9 @@ def hawser(*words: str) -> int:
 def call(method: str, path: str, body: object = None) -> None:
     """Call the HTTP API of the first node."""
     url, headers = f"http://127.0.0.1:{BASE + 60}/v1/{path}", {"Content-Type": "application/json"}
-    request = urllib.request.Request(url, json.dumps(body).encode() if body else None, headers, method=method)
+    request = urllib.request.Request(
+        url, json.dumps(body).encode() if body else None, headers, method=method
+    )
     with urllib.request.urlopen(request, timeout=10) as answer:
         answer.read()
 
@@ -102,8 +106,12 @@ def fail_as_agent() -> Callable[[], None]:
 
 def main(folder: Path) -> None:
     """Run a cluster and Prometheus, whose files go to a folder."""
-    rules = re.sub(r"(?m)^( +for:) .*", r"\1 0s", (HERE / "../../hawser/files/hawser.rules.yaml").read_text())
-    rules = rules.replace("_free_bytes[6h]", "_free_bytes[20s]").replace("_free_bytes offset 5h", "_free_bytes offset 10s")
+    rules = re.sub(
+        r"(?m)^( +for:) .*", r"\1 0s", (HERE / "../../hawser/files/hawser.rules.yaml").read_text()
+    )
+    rules = rules.replace("_free_bytes[6h]", "_free_bytes[20s]").replace(
+        "_free_bytes offset 5h", "_free_bytes offset 10s"
+    )
     (folder / "rules.yaml").write_text(rules)
     targets = [f"127.0.0.1:{BASE + 60 + 10 * i}" for i in range(3)]
     (folder / "prometheus.yaml").write_text(
@@ -113,7 +121,11 @@ def main(folder: Path) -> None:
                 "rule_files": ["rules.yaml"],
                 "scrape_configs": [
                     {"job_name": "hawser", "static_configs": [{"targets": targets}]},
-                    {"job_name": "drills", "metrics_path": "/drill.txt", "static_configs": [{"targets": [f"127.0.0.1:{DRILLS}"]}]},
+                    {
+                        "job_name": "drills",
+                        "metrics_path": "/drill.txt",
+                        "static_configs": [{"targets": [f"127.0.0.1:{DRILLS}"]}],
+                    },
                 ],
             }
         )
@@ -125,18 +137,57 @@ def main(folder: Path) -> None:
     ]
     started = []
     try:
-        with (folder / "cluster.log").open("w") as log, (folder / "prometheus.log").open("w") as watcher:
-            started.append(subprocess.Popen([HAWSER, "dev", "--nodes", "3", "--base-port", str(BASE)], stdout=log))
+        with (
+            (folder / "cluster.log").open("w") as log,
+            (folder / "prometheus.log").open("w") as watcher,
+        ):
+            started.append(
+                subprocess.Popen(
+                    [HAWSER, "dev", "--nodes", "3", "--base-port", str(BASE)], stdout=log
+                )
+            )
             started.append(subprocess.Popen([PROMETHEUS, *options], stderr=watcher))
-            files = [sys.executable, "-m", "http.server", "--bind", "127.0.0.1", "--directory", str(folder), str(DRILLS)]
-            started.append(subprocess.Popen(files, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        wait("a cluster that works", lambda: "Ready" in (folder / "cluster.log").read_text() and hawser("state", "save", "a") == 0)
+            files = [
+                sys.executable,
+                "-m",
+                "http.server",
+                "--bind",
+                "127.0.0.1",
+                "--directory",
+                str(folder),
+                str(DRILLS),
+            ]
+            started.append(
+                subprocess.Popen(files, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            )
+        wait(
+            "a cluster that works",
+            lambda: (
+                "Ready" in (folder / "cluster.log").read_text()
+                and hawser("state", "save", "a") == 0
+            ),
+        )
         # Other programs on this machine may fill the disk.
         wait("no alert", lambda: (alerts := firing()) is not None and alerts <= {"HawserDiskFills"})
-        nodes = [int(pid) for pid in re.findall(r"(?m)^n\d .*?http://\S+ +(\d+)", (folder / "cluster.log").read_text())]
+        nodes = [
+            int(pid)
+            for pid in re.findall(
+                r"(?m)^n\d .*?http://\S+ +(\d+)", (folder / "cluster.log").read_text()
+            )
+        ]
 
-        subprocess.run([BADSAVE, f"127.0.0.1:{BASE}"], check=True)  # the nodes find out within a minute
-        drill = [HAWSER, "backup", "drill", "--backup-to", f"{folder}/archives", "--textfile", f"{folder}/drill.txt"]
+        subprocess.run(
+            [BADSAVE, f"127.0.0.1:{BASE}"], check=True
+        )  # the nodes find out within a minute
+        drill = [
+            HAWSER,
+            "backup",
+            "drill",
+            "--backup-to",
+            f"{folder}/archives",
+            "--textfile",
+            f"{folder}/drill.txt",
+        ]
         (folder / "archives").mkdir()
         subprocess.run(drill, capture_output=True)  # there is no archive
         expect("HawserBackupDrill")
@@ -144,8 +195,13 @@ def main(folder: Path) -> None:
         (folder / "large").unlink()
         expect("HawserLeaderChanges", lambda: hawser("cluster", "transfer"))
         expect("HawserAgentsUnhealthy", fail_as_agent())
-        expect("HawserStandstill", lambda: hawser("agent", "quarantine", "a", "--reason", "a trial"))
-        expect("HawserQuestion", lambda: hawser("state", "save", "asks", "--label", "hawser.asks=Go on?"))
+        expect(
+            "HawserStandstill", lambda: hawser("agent", "quarantine", "a", "--reason", "a trial")
+        )
+        expect(
+            "HawserQuestion",
+            lambda: hawser("state", "save", "asks", "--label", "hawser.asks=Go on?"),
+        )
         expect("HawserVersionsBad")
         expect("HawserSavesSlow", lambda: pause_during_saves(nodes))
         os.kill(nodes[2], signal.SIGKILL)

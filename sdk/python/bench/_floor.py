@@ -8,7 +8,13 @@ from __future__ import annotations
 from typing import Any
 
 from langchain_core.runnables import RunnableConfig
-from langgraph.checkpoint.base import BaseCheckpointSaver, ChannelVersions, Checkpoint, CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.base import (
+    BaseCheckpointSaver,
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+)
 
 from hawserdb import Agent, Hawser
 
@@ -29,13 +35,23 @@ class FloorSaver(BaseCheckpointSaver[int]):
         return known[1]
 
     def put(
-        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
     ) -> RunnableConfig:
         """Save an empty state, and keep only this checkpoint."""
         thread = config["configurable"]["thread_id"]
         agent = self._threads[thread][0] if thread in self._threads else self._db.agent(thread)
         agent.save(b"")
-        config = {"configurable": {"thread_id": thread, "checkpoint_ns": "", "checkpoint_id": checkpoint["id"]}}
+        config = {
+            "configurable": {
+                "thread_id": thread,
+                "checkpoint_ns": "",
+                "checkpoint_id": checkpoint["id"],
+            }
+        }
         self._threads = {thread: (agent, CheckpointTuple(config, checkpoint, metadata, None, []))}
         return config
 

@@ -47,28 +47,47 @@ def histories() -> list[History]:
     directory = os.environ.get("STATES")
     if not directory:
         return [_generate(random.Random(steps), steps) for steps in (15, 25, 35, 50, 70, 90, 110)]
-    found = [_read(files) for folder in sorted(Path(directory).iterdir()) if (files := sorted(folder.glob("[0-9]*.json")))]
+    found = [
+        _read(files)
+        for folder in sorted(Path(directory).iterdir())
+        if (files := sorted(folder.glob("[0-9]*.json")))
+    ]
     if not found:
-        raise FileNotFoundError(f"STATES={directory} contains no folder with files such as 0001.json")
+        raise FileNotFoundError(
+            f"STATES={directory} contains no folder with files such as 0001.json"
+        )
     return found
 
 
 def large(size: int, steps: int) -> History:
     """Return a history that starts with size bytes of messages. Each step changes a counter and appends 2 KB."""
-    pool = [message for history in histories() for step in history.steps for message in step.added if _size(message) < 20_000]
+    pool = [
+        message
+        for history in histories()
+        for step in history.steps
+        for message in step.added
+        if _size(message) < 20_000
+    ]
     messages: list[Any] = []
     while size > 0:
         messages.append({"n": len(messages), **pool[len(messages) % len(pool)]})
         size -= _size(messages[-1])
     rng = random.Random(1)
     changes = [
-        Step({"step": n + 1}, len(messages) + n, [{"role": "tool", "content": rng.randbytes(1024).hex()}]) for n in range(steps)
+        Step(
+            {"step": n + 1},
+            len(messages) + n,
+            [{"role": "tool", "content": rng.randbytes(1024).hex()}],
+        )
+        for n in range(steps)
     ]
     return History({"step": 0, "messages": messages}, changes)
 
 
 def _size(value: object) -> int:
-    return len(json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="replace"))
+    return len(
+        json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="replace")
+    )
 
 
 def _read(files: list[Path]) -> History:
@@ -78,7 +97,9 @@ def _read(files: list[Path]) -> History:
         fields = json.loads(file.read_bytes())
         messages = fields.pop("messages")
         pairs = enumerate(zip(previous, messages, strict=False))
-        kept = next((index for index, (old, new) in pairs if old != new), min(len(previous), len(messages)))
+        kept = next(
+            (index for index, (old, new) in pairs if old != new), min(len(previous), len(messages))
+        )
         steps.append(Step(fields, kept, messages[kept:]))
         previous = messages
     return History({**steps[0].fields, "messages": []}, steps)
@@ -86,16 +107,40 @@ def _read(files: list[Path]) -> History:
 
 def _generate(rng: random.Random, count: int) -> History:
     """Return a history of tool calls. The sizes of the tools' outputs have a long tail, with a median near 2 KB."""
-    words = ["".join(rng.choices("etaoinshrdlucmfw", k=rng.randint(2, 9))) for _ in range(3000)] + ["\n", '"', "é", "→"] * 30
+    words = ["".join(rng.choices("etaoinshrdlucmfw", k=rng.randint(2, 9))) for _ in range(3000)] + [
+        "\n",
+        '"',
+        "é",
+        "→",
+    ] * 30
 
     def text(size: float) -> str:
         return " ".join(rng.choices(words, k=int(size / 6) + 1))
 
     steps = []
     for n in range(count):
-        call = {"id": rng.randbytes(12).hex(), "type": "function", "function": {"name": "search", "arguments": text(80)}}
+        call = {
+            "id": rng.randbytes(12).hex(),
+            "type": "function",
+            "function": {"name": "search", "arguments": text(80)},
+        }
         usage = {"input_tokens": 900 * n, "output_tokens": rng.randrange(500), "cost": rng.random()}
-        request = {"role": "assistant", "content": text(rng.uniform(100, 900)), "tool_calls": [call], "usage": usage}
-        result = {"role": "tool", "tool_call_id": call["id"], "content": text(min(rng.lognormvariate(7.6, 1.3), 200_000))}
-        steps.append(Step({"step": n + 1, "scratch": {"last_call": call["id"], "usage": usage}}, 2 * n, [request, result]))
+        request = {
+            "role": "assistant",
+            "content": text(rng.uniform(100, 900)),
+            "tool_calls": [call],
+            "usage": usage,
+        }
+        result = {
+            "role": "tool",
+            "tool_call_id": call["id"],
+            "content": text(min(rng.lognormvariate(7.6, 1.3), 200_000)),
+        }
+        steps.append(
+            Step(
+                {"step": n + 1, "scratch": {"last_call": call["id"], "usage": usage}},
+                2 * n,
+                [request, result],
+            )
+        )
     return History({**steps[0].fields, "messages": []}, steps)

@@ -35,7 +35,10 @@ class Floor:
         self._sock = socket.create_connection((url.hostname, url.port or 0))
 
     def _call(self, request: str, headers: str = "", body: bytes = b"") -> bytes:
-        self._sock.sendall(f"{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n{headers}\r\n".encode() + body)
+        self._sock.sendall(
+            f"{request} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n{headers}\r\n".encode()
+            + body
+        )
         data = b""
         while piece := self._sock.recv(1 << 16):
             data += piece
@@ -63,9 +66,17 @@ class Floor:
         """Claim and execute runs forever."""
         while True:
             lease = os.urandom(16).hex()
-            claim = {"prefix": "runs", "leases": [lease], "ttl_ms": 60000, "wait_ms": 20000, "instance": "floor"}
+            claim = {
+                "prefix": "runs",
+                "leases": [lease],
+                "ttl_ms": 60000,
+                "wait_ms": 20000,
+                "instance": "floor",
+            }
             body = json.dumps({**claim, "queues": [{"topic": "v4:bench:flow"}]}).encode()
-            for run in json.loads(self._call("POST /v1/queues/claim", body=body)).get("claims") or ():
+            for run in (
+                json.loads(self._call("POST /v1/queues/claim", body=body)).get("claims") or ()
+            ):
                 self._execute(run, lease, steps)
 
     def _execute(self, run: dict[str, Any], lease: str, steps: int) -> None:
@@ -73,7 +84,10 @@ class Floor:
         for step in range(steps + 1):
             headers, tail = OPEN, (b"," if step else b"") + RECORD % (step, time.time()) + b"}}"
             if step == steps:
-                headers, tail = f"{DONE}Hawser-End-Lease: {lease}\r\n", b'},"result":%f}' % time.time()
+                headers, tail = (
+                    f"{DONE}Hawser-End-Lease: {lease}\r\n",
+                    b'},"result":%f}' % time.time(),
+                )
             headers += f'If-Match: "{step + 1}"\r\nHawser-Fence: {run["fence"]}\r\n'
             headers += f"Hawser-Base-Digest: {digest(state)}\r\nContent-Digest: {digest(tail)}\r\n"
             request = f"POST /v1/append/{run['agent']}?base={step + 1}&base_size={len(state)}&keep={len(state) - 2}"

@@ -34,9 +34,13 @@ class ScriptedModel(BaseChatModel):
     def _generate(self, *_: Any, **__: Any) -> ChatResult:
         raise NotImplementedError("the benchmark only streams")
 
-    async def _astream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> AsyncIterator[ChatGenerationChunk]:
+    async def _astream(
+        self, messages: list[BaseMessage], *_: Any, **__: Any
+    ) -> AsyncIterator[ChatGenerationChunk]:
         if isinstance(messages[-1], HumanMessage):
-            call = tool_call_chunk(name="search", args=json.dumps({"query": text(5)}), id=uuid.uuid4().hex, index=0)
+            call = tool_call_chunk(
+                name="search", args=json.dumps({"query": text(5)}), id=uuid.uuid4().hex, index=0
+            )
             chunks = [AIMessageChunk(content="", tool_call_chunks=[call])]
         else:
             chunks = [AIMessageChunk(content=text(1) + " ") for _ in range(TOKENS)]
@@ -47,7 +51,13 @@ class ScriptedModel(BaseChatModel):
 
 async def model(state: MessagesState, config: RunnableConfig) -> Any:
     """Call the model with the whole conversation."""
-    return {"messages": [await ScriptedModel(pause=config["configurable"]["pause"]).ainvoke(state["messages"], config)]}
+    return {
+        "messages": [
+            await ScriptedModel(pause=config["configurable"]["pause"]).ainvoke(
+                state["messages"], config
+            )
+        ]
+    }
 
 
 graph = builder(model).compile()

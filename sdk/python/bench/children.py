@@ -54,7 +54,9 @@ def client() -> None:
 
     def parents(way: str, count: int, repeats: int) -> None:
         for _ in range(repeats):
-            if workflows[way].start(uuid.uuid4().hex, count, hawser=db).result(timeout=60 + count) != sum(range(count)):
+            if workflows[way].start(uuid.uuid4().hex, count, hawser=db).result(
+                timeout=60 + count
+            ) != sum(range(count)):
                 raise RuntimeError(f"the parent of {count} children has a wrong result")
 
     serve({"parents": parents})
@@ -67,7 +69,10 @@ def main() -> None:
         for count in map(int, (os.environ.get("CHILDREN") or "10000,100").split(",")):
             with System("Hawser") as system:
                 system.start_hawser()
-                process, repeats = system.start_client(sys.executable, __file__, "client"), math.ceil(MIN_CHILDREN / count)
+                process, repeats = (
+                    system.start_client(sys.executable, __file__, "client"),
+                    math.ceil(MIN_CHILDREN / count),
+                )
                 process.call("parents", way, 10, 1)
                 measure_idle_rates([system])
                 work = functools.partial(process.call, "parents", way, count, repeats)

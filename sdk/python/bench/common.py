@@ -105,7 +105,9 @@ class Client:
         while line := self.process.stdout.readline():
             if line.startswith(_REPLY):
                 return json.loads(line.removeprefix(_REPLY))
-        raise RuntimeError(f"the client exited during {name}:\n{self._log.read_text(errors='replace')[-4000:]}")
+        raise RuntimeError(
+            f"the client exited during {name}:\n{self._log.read_text(errors='replace')[-4000:]}"
+        )
 
 
 def serve(handlers: Mapping[str, Callable[..., object]]) -> None:
@@ -130,9 +132,14 @@ class System:
             if not key.startswith(("HAWSER_", "OTEL_")) and not key.lower().endswith("_proxy")
         }
         """The environment of the processes that start from now on."""
-        paths = [Path(__file__).parent, *map(Path, filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep)))]
+        paths = [
+            Path(__file__).parent,
+            *map(Path, filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))),
+        ]
         self.env["PYTHONPATH"] = os.pathsep.join(str(path.resolve()) for path in paths)
-        self.env.update(XDG_CONFIG_HOME=str(self.directory), LANGSMITH_TRACING="false", DO_NOT_TRACK="1")
+        self.env.update(
+            XDG_CONFIG_HOME=str(self.directory), LANGSMITH_TRACING="false", DO_NOT_TRACK="1"
+        )
         self.servers: list[subprocess.Popen[str]] = []
         self.clients: list[subprocess.Popen[str]] = []
         self.idle_rates = {"client": 0.0, "server": 0.0}
@@ -147,18 +154,30 @@ class System:
             self.kill(process)
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def start(self, *command: object, server: bool = False, **options: Any) -> subprocess.Popen[str]:
+    def start(
+        self, *command: object, server: bool = False, **options: Any
+    ) -> subprocess.Popen[str]:
         """Start a process whose CPU time counts as a client's or a server's. The options are those of Popen."""
         with (self.directory / "log").open("ab") as log:
             options = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log, **options}
             arguments = [str(word) for word in command]
-            process = subprocess.Popen(arguments, env=self.env, cwd=self.directory, start_new_session=True, text=True, **options)
+            process = subprocess.Popen(
+                arguments,
+                env=self.env,
+                cwd=self.directory,
+                start_new_session=True,
+                text=True,
+                **options,
+            )
         (self.servers if server else self.clients).append(process)
         return process
 
     def start_client(self, *command: object) -> Client:
         """Start a process that calls :func:`serve`, and wait until it answers."""
-        client = Client(self.start(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE), self.directory / "log")
+        client = Client(
+            self.start(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE),
+            self.directory / "log",
+        )
         client.call("ready")
         return client
 
@@ -169,11 +188,22 @@ class System:
         """
         program = Path(os.environ["HAWSER_BINARY"]).resolve()
         subprocess.run(
-            [program, "secret", "generate", "-f", self.directory / "secret"], env=self.env, check=True, capture_output=True
+            [program, "secret", "generate", "-f", self.directory / "secret"],
+            env=self.env,
+            check=True,
+            capture_output=True,
         )
-        members = [{kind: f"127.0.0.1:{free_port()}" for kind in ("client", "peer", "gossip", "http")} for _ in range(nodes)]
+        members = [
+            {kind: f"127.0.0.1:{free_port()}" for kind in ("client", "peer", "gossip", "http")}
+            for _ in range(nodes)
+        ]
         for index, member in enumerate(members):
-            flags = [f"--name=n{index}", f"--data-dir=n{index}", "--cluster-secret-file=secret", f"--bootstrap-expect={nodes}"]
+            flags = [
+                f"--name=n{index}",
+                f"--data-dir=n{index}",
+                "--cluster-secret-file=secret",
+                f"--bootstrap-expect={nodes}",
+            ]
             flags += [f"--{kind}-addr={address}" for kind, address in member.items()]
             flags.append("--join=" + ",".join(other["peer"] for other in members))
             if index == 0 and (port := os.environ.pop("PPROF", "")):
@@ -185,20 +215,57 @@ class System:
 
     def start_postgres(self) -> None:
         """Start PostgreSQL with its default durability and no replica, and set ``POSTGRES_URL`` for the clients."""
-        initdb = shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None)
+        initdb = shutil.which("initdb") or max(
+            Path("/usr/lib/postgresql").glob("*/bin/initdb"), default=None
+        )
         if initdb is None:
-            raise FileNotFoundError("initdb is not in PATH: install PostgreSQL (on Debian: apt-get install postgresql)")
-        programs, data, port = Path(initdb).resolve().parent, self.directory / "postgres", free_port()
+            raise FileNotFoundError(
+                "initdb is not in PATH: install PostgreSQL (on Debian: apt-get install postgresql)"
+            )
+        programs, data, port = (
+            Path(initdb).resolve().parent,
+            self.directory / "postgres",
+            free_port(),
+        )
         user = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root.
         data.mkdir()
         if user:
             shutil.chown(data, user)
-        create = [str(programs / "initdb"), "--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", str(data)]
+        create = [
+            str(programs / "initdb"),
+            "--no-sync",
+            "--auth=trust",
+            "--username=postgres",
+            "--encoding=UTF8",
+            str(data),
+        ]
         subprocess.run(create, cwd=self.directory, user=user, check=True, capture_output=True)
-        self.start(programs / "postgres", "-D", data, "-h", "127.0.0.1", "-p", port, "-k", "", "-N", 200, server=True, user=user)
+        self.start(
+            programs / "postgres",
+            "-D",
+            data,
+            "-h",
+            "127.0.0.1",
+            "-p",
+            port,
+            "-k",
+            "",
+            "-N",
+            200,
+            server=True,
+            user=user,
+        )
         self.env["POSTGRES_URL"] = f"postgresql://postgres@127.0.0.1:{port}/postgres"
-        probe = [str(programs / "pg_isready"), "--quiet", "--host=127.0.0.1", f"--port={port}", "--username=postgres"]
-        self._wait_for_server(lambda: subprocess.run(probe, check=False).returncode == 0, "PostgreSQL")
+        probe = [
+            str(programs / "pg_isready"),
+            "--quiet",
+            "--host=127.0.0.1",
+            f"--port={port}",
+            "--username=postgres",
+        ]
+        self._wait_for_server(
+            lambda: subprocess.run(probe, check=False).returncode == 0, "PostgreSQL"
+        )
 
     def wait_for_url(self, url: str) -> None:
         """Wait until a URL responds. Raise RuntimeError if a server exits first."""
@@ -215,7 +282,10 @@ class System:
     def cpu_seconds(self) -> Figures:
         """Return the CPU time that the running clients and servers have used, under the keys ``client`` and ``server``."""
         groups = {"client": self.clients, "server": self.servers}
-        return {role: cpu_seconds(with_descendants(p.pid for p in group if p.poll() is None)) for role, group in groups.items()}
+        return {
+            role: cpu_seconds(with_descendants(p.pid for p in group if p.poll() is None))
+            for role, group in groups.items()
+        }
 
     def measure(self, count: int, work: Callable[[], object]) -> Figures:
         """Call work, which does count operations, and return the milliseconds per operation.
@@ -226,20 +296,31 @@ class System:
         started = time.monotonic()
         work()
         wall = time.monotonic() - started
-        used = {role: after - before[role] - self.idle_rates[role] * wall for role, after in self.cpu_seconds().items()}
-        return {key: 1000 * seconds / count for key, seconds in {"CPU": sum(used.values()), **used, "wall": wall}.items()}
+        used = {
+            role: after - before[role] - self.idle_rates[role] * wall
+            for role, after in self.cpu_seconds().items()
+        }
+        return {
+            key: 1000 * seconds / count
+            for key, seconds in {"CPU": sum(used.values()), **used, "wall": wall}.items()
+        }
 
     def _wait_for_server(self, is_ready: Callable[[], bool], what: str) -> None:
         def check() -> bool:
             if any(server.poll() is not None for server in self.servers):
-                raise RuntimeError(f"{what} exited:\n{(self.directory / 'log').read_text(errors='replace')[-4000:]}")
+                raise RuntimeError(
+                    f"{what} exited:\n{(self.directory / 'log').read_text(errors='replace')[-4000:]}"
+                )
             return is_ready()
 
         wait_for(check, what)
 
 
 def _responds(url: str) -> bool:
-    with contextlib.suppress(OSError), urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10):
+    with (
+        contextlib.suppress(OSError),
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=10),
+    ):
         return True
     return False
 
@@ -252,10 +333,14 @@ def measure_idle_rates(systems: Sequence[System], seconds: float = 2.0) -> None:
     time.sleep(seconds)
     for system, old in zip(systems, before, strict=True):
         elapsed = time.monotonic() - started
-        system.idle_rates = {role: (used - old[role]) / elapsed for role, used in system.cpu_seconds().items()}
+        system.idle_rates = {
+            role: (used - old[role]) / elapsed for role, used in system.cpu_seconds().items()
+        }
 
 
-def compare(title: str, systems: Sequence[System], work: Callable[[System], Figures], ratio_of: str = "CPU") -> dict[str, Figures]:
+def compare(
+    title: str, systems: Sequence[System], work: Callable[[System], Figures], ratio_of: str = "CPU"
+) -> dict[str, Figures]:
     """Call work with each system in alternating rounds, print a table of the medians, and return it by system name.
 
     The last system is the baseline. The column ``ratio`` divides the figure named ratio_of by the baseline's.
@@ -281,9 +366,20 @@ def print_table(title: str, rows: Mapping[str, Figures], ratio_of: str = "CPU") 
     baseline = list(rows.values())[-1]
     table = [["", *(f"{key} ms" for key in baseline), f"{ratio_of} ratio"]]
     for name, row in rows.items():
-        table.append([name, *(f"{row[key]:.2f}" for key in baseline), f"{row[ratio_of] / baseline[ratio_of]:.2f}"])
+        table.append(
+            [
+                name,
+                *(f"{row[key]:.2f}" for key in baseline),
+                f"{row[ratio_of] / baseline[ratio_of]:.2f}",
+            ]
+        )
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     table.insert(1, ["-" * width for width in widths])
     print(f"\n## {title} (load average {os.getloadavg()[0]:.1f})\n")
     for name, *cells in table:
-        print("|", " | ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]), "|", flush=True)
+        print(
+            "|",
+            " | ".join([name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]),
+            "|",
+            flush=True,
+        )

@@ -45,17 +45,34 @@ def create(count: int) -> None:
     worker = Worker(db, {"plain": plain, "coroutine": coroutine}, 2)
     threading.Thread(target=worker.run, daemon=True).start()
     handles = [plain.start("0"), coroutine.start("1")]
-    wait_for(lambda: all(handle.status().state == "sleeping" for handle in handles), "the first runs")
+    wait_for(
+        lambda: all(handle.status().state == "sleeping" for handle in handles), "the first runs"
+    )
     worker.stop()
-    runs = [(db.agent(found.name).load(), found.version.labels) for found in db.agents("runs") if found.version]
+    runs = [
+        (db.agent(found.name).load(), found.version.labels)
+        for found in db.agents("runs")
+        if found.version
+    ]
     with ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda n: db.agent(f"runs/{n}").save(runs[n % 2][0], labels=runs[n % 2][1]), range(2, count)))
+        list(
+            pool.map(
+                lambda n: db.agent(f"runs/{n}").save(runs[n % 2][0], labels=runs[n % 2][1]),
+                range(2, count),
+            )
+        )
 
 
 def check(last_key: str, expected: str) -> None:
     """Run the command, and require a line in its report."""
     command = [sys.executable, "-m", "hawserdb.durable", "check", "deploy_check"]
-    ended = subprocess.run(command, env={**os.environ, "LAST_KEY": last_key}, capture_output=True, text=True, check=False)
+    ended = subprocess.run(
+        command,
+        env={**os.environ, "LAST_KEY": last_key},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     if expected not in ended.stdout.splitlines():
         raise RuntimeError(f"the report lacks {expected!r}:\n{ended.stdout}{ended.stderr}")
 
@@ -80,9 +97,14 @@ def main() -> None:
         process = system.start_client(sys.executable, __file__, "client")
         process.call("create", count)
         measure_idle_rates([system])
-        rows = {name: system.measure(count, functools.partial(process.call, *call)) for name, call in calls.items()}
+        rows = {
+            name: system.measure(count, functools.partial(process.call, *call))
+            for name, call in calls.items()
+        }
     print_table(f"the check of one of {count:,} runs", rows)
 
 
 if __name__ == "__main__":
-    serve({"create": create, "check": check, "load": load}) if sys.argv[1:] == ["client"] else main()
+    serve({"create": create, "check": check, "load": load}) if sys.argv[1:] == [
+        "client"
+    ] else main()

@@ -31,7 +31,12 @@ from typing import Any
 
 from common import Client, Figures, System, compare, serve, setting
 
-STEPS, RUNS, AT_ONCE, WORKERS = setting("STEPS", 10), setting("RUNS", 30), setting("AT_ONCE", 32), setting("WORKERS", 16)
+STEPS, RUNS, AT_ONCE, WORKERS = (
+    setting("STEPS", 10),
+    setting("RUNS", 30),
+    setting("AT_ONCE", 32),
+    setting("WORKERS", 16),
+)
 POLL = 0.05  # seconds between two polls of DBOS
 SETTLE = 0.3  # seconds for a run to reach its question
 
@@ -75,7 +80,9 @@ def hawser_engine(workers: int) -> Engine:
 
     Transport.call = counted  # type: ignore[method-assign]
     for _ in range(workers):
-        threading.Thread(target=Worker(Hawser(), {flow.full_name: flow}, AT_ONCE).run, daemon=True).start()
+        threading.Thread(
+            target=Worker(Hawser(), {flow.full_name: flow}, AT_ONCE).run, daemon=True
+        ).start()
     db = Hawser()
 
     def start(run_id: str, asks: bool) -> Callable[[], float]:
@@ -93,7 +100,9 @@ def floor_engine(workers: int) -> Engine:
     """Define runs that only make Hawser's requests. They cannot ask, or run concurrently."""
     from _run_floor import Floor
 
-    connect = functools.cache(Floor)  # at the first use, because a node closes a connection that sends no request
+    connect = functools.cache(
+        Floor
+    )  # at the first use, because a node closes a connection that sends no request
     if workers:
         threading.Thread(target=connect().work, args=[STEPS], daemon=True).start()
 
@@ -149,7 +158,10 @@ def client(engine: Engine) -> None:
             list(pool.map(lambda _: engine.start(uuid.uuid4().hex, False)(), range(count)))
 
     def answers(count: int) -> float:
-        results = {run_id: engine.start(run_id, True) for run_id in (uuid.uuid4().hex for _ in range(count))}
+        results = {
+            run_id: engine.start(run_id, True)
+            for run_id in (uuid.uuid4().hex for _ in range(count))
+        }
         time.sleep(SETTLE + count * POLL)
         seconds = []
         for run_id, result in results.items():
@@ -169,8 +181,12 @@ def start(system: System, kind: str, workers: int) -> Client:
 
 def log_entries(system: System) -> float:
     """Return the index of the last log entry that Hawser has applied."""
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(system.env["HAWSER_URL"] + "/metrics") as page:
-        return float(re.findall(r"^hawser_applied_index\S* (\S+)", page.read().decode(), re.MULTILINE)[0])
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+        system.env["HAWSER_URL"] + "/metrics"
+    ) as page:
+        return float(
+            re.findall(r"^hawser_applied_index\S* (\S+)", page.read().decode(), re.MULTILINE)[0]
+        )
 
 
 def count_calls(workers: int, at_once: int) -> Figures:
@@ -181,7 +197,10 @@ def count_calls(workers: int, at_once: int) -> Figures:
         clients[0].call("runs", 2 * workers, 1)
 
         def totals() -> Figures:
-            return {"round trips": sum(one.call("requests") for one in clients), "log entries": log_entries(system)}
+            return {
+                "round trips": sum(one.call("requests") for one in clients),
+                "log entries": log_entries(system),
+            }
 
         count, before = 6 * RUNS, totals()
         clients[0].call("runs", count, at_once)
@@ -196,7 +215,10 @@ def print_calls() -> None:
     for workers, at_once in (1, 1), (WORKERS, 1), (1, AT_ONCE):
         found = count_calls(workers, at_once)
         trips, first = found["round trips"], first or found["round trips"]
-        print(f"| {workers} | {at_once} | {trips:.1f} | {trips / first:.2f} | {found['log entries']:.1f} |", flush=True)
+        print(
+            f"| {workers} | {at_once} | {trips:.1f} | {trips / first:.2f} | {found['log entries']:.1f} |",
+            flush=True,
+        )
 
 
 def main() -> None:
@@ -215,20 +237,33 @@ def main() -> None:
             callers[system].call("runs", AT_ONCE, 1 if name == "Floor" else AT_ONCE)
 
         def runs(count: int, at_once: int) -> Callable[[System], Figures]:
-            return lambda system: system.measure(count, lambda: callers[system].call("runs", count, at_once))
+            return lambda system: system.measure(
+                count, lambda: callers[system].call("runs", count, at_once)
+            )
 
         if "one" in works or "floor" in works:
             compare(f"A run of {STEPS} steps", [*callers], runs(RUNS, 1))
         if "many" in works:
-            compare(f"A run of {STEPS} steps, {AT_ONCE} at once", [*callers], runs(6 * RUNS, AT_ONCE))
+            compare(
+                f"A run of {STEPS} steps, {AT_ONCE} at once", [*callers], runs(6 * RUNS, AT_ONCE)
+            )
         if "answer" in works:
-            compare("From an answer to the next step", [*callers], lambda one: {"wall": callers[one].call("answers", 11)}, "wall")
+            compare(
+                "From an answer to the next step",
+                [*callers],
+                lambda one: {"wall": callers[one].call("answers", 11)},
+                "wall",
+            )
     if "calls" in works:
         print_calls()
 
 
 if __name__ == "__main__":
     if len(sys.argv) > 1:
-        client({"hawser": hawser_engine, "floor": floor_engine, "dbos": dbos_engine}[sys.argv[1]](int(sys.argv[2])))
+        client(
+            {"hawser": hawser_engine, "floor": floor_engine, "dbos": dbos_engine}[sys.argv[1]](
+                int(sys.argv[2])
+            )
+        )
     else:
         main()

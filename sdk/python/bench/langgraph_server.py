@@ -33,7 +33,9 @@ from langgraph_turns import WARM_UP, earlier_messages, text
 
 from hawserdb import Hawser
 
-PROJECT = {"graphs": {"agent": f"{Path(__file__).resolve().with_name('_streaming_agent.py')}:graph"}}
+PROJECT = {
+    "graphs": {"agent": f"{Path(__file__).resolve().with_name('_streaming_agent.py')}:graph"}
+}
 SETTLE = 0.2  # seconds in which a server finishes a turn's work after the response
 MAX_VERIFICATION = 7200  # seconds
 BATCH = 32  # idle threads per transaction
@@ -52,7 +54,9 @@ class Server(System):
     @contextlib.contextmanager
     def post(self, path: str, body: object) -> Iterator[http.client.HTTPResponse]:
         """Send a request, and yield its successful response."""
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)) as connection:
+        with contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
+        ) as connection:
             connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
             if (response := connection.getresponse()).status != 200:
                 raise RuntimeError(f"{self.name} has refused {path}: {response.read()!r}")
@@ -76,7 +80,9 @@ def aegra() -> Iterator[Server]:
     with server:
         server.start_postgres()
         server.env.update(DATABASE_URL=server.env["POSTGRES_URL"], AEGRA_CONFIG="langgraph.json")
-        server.listen(os.environ["AEGRA_PYTHON"], "-m", "uvicorn", "aegra_api.main:app", ready="/health")
+        server.listen(
+            os.environ["AEGRA_PYTHON"], "-m", "uvicorn", "aegra_api.main:app", ready="/health"
+        )
         yield server
 
 
@@ -91,7 +97,10 @@ class Thread:
 
     def talk(self, pause: int = 0) -> Figures:
         """Stream a turn, check that it is complete, and return its times."""
-        body: dict[str, Any] = {"assistant_id": "agent", "stream_mode": ["values", "messages-tuple"]}
+        body: dict[str, Any] = {
+            "assistant_id": "agent",
+            "stream_mode": ["values", "messages-tuple"],
+        }
         body["input"] = {"messages": [*self._input, {"type": "human", "content": text(20)}]}
         body["config"] = {"configurable": {"pause": pause / 1000}}
         self._input, self._turns = [], self._turns + 1
@@ -107,7 +116,9 @@ class Thread:
                     tokens.append(time.monotonic())
         ended = time.monotonic()
         if len(tokens) <= TOKENS or len(json.loads(values)["messages"]) != 4 * self._turns:
-            raise RuntimeError(f"a turn is incomplete:\n{(self.server.directory / 'log').read_text(errors='replace')[-4000:]}")
+            raise RuntimeError(
+                f"a turn is incomplete:\n{(self.server.directory / 'log').read_text(errors='replace')[-4000:]}"
+            )
         return {"first token": 1000 * (tokens[0] - started), "wall": 1000 * (ended - started)}
 
     def measure(self, pause: int) -> Figures:
@@ -131,13 +142,20 @@ def compare_turns(servers: Sequence[Server], length: int, pause: int) -> None:
             thread.talk()
         for thread in threads * steps:
             results[thread.server.name].append(thread.measure(pause))
-    rows = {name: {**medians(turns), "CPU": statistics.mean(turn["CPU"] for turn in turns)} for name, turns in results.items()}
+    rows = {
+        name: {**medians(turns), "CPU": statistics.mean(turn["CPU"] for turn in turns)}
+        for name, turns in results.items()
+    }
     print_table(f"Turn {length}, {pause} ms per token", rows)
 
 
 def compare_sizes(turns: int) -> None:
     """Run every turn of a thread on new databases, and print the disk space without the write-ahead logs."""
-    with hawser() as ours, aegra() as theirs, psycopg.connect(theirs.env["POSTGRES_URL"], autocommit=True) as database:
+    with (
+        hawser() as ours,
+        aegra() as theirs,
+        psycopg.connect(theirs.env["POSTGRES_URL"], autocommit=True) as database,
+    ):
         query = "SELECT pg_database_size(current_database())"
         empty = database.execute(query).fetchall()[0][0]
         for thread in [Thread(ours), Thread(theirs)] * turns:
@@ -158,13 +176,23 @@ def add_idle_threads(server: Server, count: int) -> None:
     thread.talk()
     with Hawser(server.env["HAWSER_URL"]) as db, ThreadPoolExecutor(4) as pool:
         source = db.agent(f"server/threads/{thread.id}")
-        record, version, work = source.load(), next(source.versions()), db.agent(f"server/work/{thread.id}").load()
+        record, version, work = (
+            source.load(),
+            next(source.versions()),
+            db.agent(f"server/work/{thread.id}").load(),
+        )
 
         def add_batch(start: int) -> None:
             ids = [str(uuid.uuid4()) for _ in range(min(BATCH, count - start))]
-            records = {db.agent(f"server/threads/{key}"): {**record, "thread_id": key} for key in ids}
+            records = {
+                db.agent(f"server/threads/{key}"): {**record, "thread_id": key} for key in ids
+            }
             states = {**records, **{db.agent(f"server/work/{key}"): work for key in ids}}
-            db.save_all(states, tags=dict.fromkeys(records, version.tags), order=dict.fromkeys(records, time.time_ns() // 1000))
+            db.save_all(
+                states,
+                tags=dict.fromkeys(records, version.tags),
+                order=dict.fromkeys(records, time.time_ns() // 1000),
+            )
 
         list(pool.map(add_batch, range(0, count, BATCH)))
     with server.post("/threads/search", {"status": "idle", "limit": 10}) as response:
@@ -175,7 +203,10 @@ def add_idle_threads(server: Server, count: int) -> None:
 def compare_rest(servers: Sequence[Server], when: str) -> None:
     """Print the CPU time of servers that get no requests."""
     measure_idle_rates(servers, setting("IDLE_SECONDS", 120))
-    print_table(f"A second without requests, {when}", {each.name: {"CPU": 1000 * each.idle_rates["server"]} for each in servers})
+    print_table(
+        f"A second without requests, {when}",
+        {each.name: {"CPU": 1000 * each.idle_rates["server"]} for each in servers},
+    )
 
 
 def await_verification(server: Server) -> None:
@@ -183,7 +214,9 @@ def await_verification(server: Server) -> None:
     deadline = time.monotonic() + MAX_VERIFICATION
     while b"all stored versions were verified" not in (server.directory / "log").read_bytes():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"the node has not verified its versions within {MAX_VERIFICATION} s; lower IDLE")
+            raise TimeoutError(
+                f"the node has not verified its versions within {MAX_VERIFICATION} s; lower IDLE"
+            )
         time.sleep(5)
 
 

@@ -38,7 +38,9 @@ NAMES = {
     "postgres": "PostgreSQL",
     "floor": "empty saves",
 }
-WORDS = (Path(__file__).resolve().parents[3] / "docs/operations.md").read_text(encoding="utf-8").split()
+WORDS = (
+    (Path(__file__).resolve().parents[3] / "docs/operations.md").read_text(encoding="utf-8").split()
+)
 DURABILITY = os.environ.get("DURABILITY") or "sync"
 WARM_UP = 2  # turns before a measurement
 _random = random.Random(1)
@@ -68,7 +70,9 @@ def builder(call_model: Any = model) -> Any:
     """Return the agent's graph before compilation."""
     graph = StateGraph(MessagesState).add_node("model", call_model).add_node(tools)
     graph.add_edge(START, "model").add_edge("tools", "model")
-    return graph.add_conditional_edges("model", lambda state: "tools" if state["messages"][-1].tool_calls else END, ["tools", END])
+    return graph.add_conditional_edges(
+        "model", lambda state: "tools" if state["messages"][-1].tool_calls else END, ["tools", END]
+    )
 
 
 def earlier_messages(turns: int) -> list[Any]:
@@ -109,7 +113,10 @@ class Conversation:
             from langgraph.checkpoint.postgres import PostgresSaver
             from langgraph.checkpoint.postgres.aio import AsyncPostgresSaver
 
-            saver, address = PostgresSaver if way == "sync" else AsyncPostgresSaver, os.environ["POSTGRES_URL"]
+            saver, address = (
+                PostgresSaver if way == "sync" else AsyncPostgresSaver,
+                os.environ["POSTGRES_URL"],
+            )
         else:
             from hawserdb.langgraph import HawserSaver
 
@@ -125,7 +132,9 @@ class Conversation:
     def start(self, way: str, earlier: int) -> None:
         """Start a new thread, whose first input contains the messages of ``earlier`` turns."""
         if way not in self._graphs:
-            self._graphs[way] = builder().compile(checkpointer=self._loop.run_until_complete(self._open(way)))
+            self._graphs[way] = builder().compile(
+                checkpointer=self._loop.run_until_complete(self._open(way))
+            )
         self._way, self._thread, self._input = way, uuid.uuid4().hex, earlier_messages(earlier)
 
     def talk(self, turns: int) -> None:
@@ -142,21 +151,36 @@ class Conversation:
 
     def saves(self) -> int:
         """Return the number of saves of the current thread, or 0 unless the checkpointer is Hawser's."""
-        return int(self._graphs[self._way].checkpointer.agent(self._thread).show().head) if self._kind.startswith("hawser") else 0
+        return (
+            int(self._graphs[self._way].checkpointer.agent(self._thread).show().head)
+            if self._kind.startswith("hawser")
+            else 0
+        )
 
     def stored(self) -> int:
         """Return the stored bytes: those of the current thread for Hawser, and those of all threads for a database."""
         saver = self._graphs["sync"].checkpointer
         if self._kind == "postgres":
-            sizes = (f"pg_total_relation_size('{table}')" for table in ("checkpoints", "checkpoint_blobs", "checkpoint_writes"))
+            sizes = (
+                f"pg_total_relation_size('{table}')"
+                for table in ("checkpoints", "checkpoint_blobs", "checkpoint_writes")
+            )
             return int(saver.conn.execute(f"SELECT {' + '.join(sizes)} AS size").fetchone()["size"])
         if self._kind == "sqlite":
             saver.conn.execute("PRAGMA wal_checkpoint(TRUNCATE)")
             return Path("sync.db").stat().st_size
-        return int(saver.hawser.agent(f"langgraph/{self._thread}").show().stored_size) if saver else 0
+        return (
+            int(saver.hawser.agent(f"langgraph/{self._thread}").show().stored_size) if saver else 0
+        )
 
 
-def measure_turns(clients: dict[System, Client], saves: dict[str, list[float]], way: str, length: int, system: System) -> Figures:
+def measure_turns(
+    clients: dict[System, Client],
+    saves: dict[str, list[float]],
+    way: str,
+    length: int,
+    system: System,
+) -> Figures:
     """Measure consecutive turns of a new thread, and add their mean number of saves to ``saves``. The middle turn is ``length``."""
     client, steps = clients[system], setting("STEPS", 12)
     client.call("start", way, max(length - WARM_UP - steps // 2, 0))
@@ -170,15 +194,22 @@ def measure_turns(clients: dict[System, Client], saves: dict[str, list[float]], 
 
 def compare_sizes(clients: dict[System, Client], turns: int) -> None:
     """Run a whole thread with each checkpointer, and print the stored sizes."""
-    print(f"\n## A thread of {turns} turns\n\n| | stored MB | ratio | wall ms per turn |\n|---|---|---|---|")
+    print(
+        f"\n## A thread of {turns} turns\n\n| | stored MB | ratio | wall ms per turn |\n|---|---|---|---|"
+    )
     rows = []
     for system, client in clients.items():
         client.call("start", "sync", 0)
-        before, started = client.call("stored") if system.name in (NAMES["postgres"], NAMES["sqlite"]) else 0, time.monotonic()
+        before, started = (
+            client.call("stored") if system.name in (NAMES["postgres"], NAMES["sqlite"]) else 0,
+            time.monotonic(),
+        )
         client.call("talk", turns)
         rows.append((system.name, time.monotonic() - started, client.call("stored") - before))
     for name, seconds, size in rows:
-        print(f"| {name} | {size / 1e6:.2f} | {size / max(rows[-1][2], 1):.3f} | {1000 * seconds / turns:.1f} |")
+        print(
+            f"| {name} | {size / 1e6:.2f} | {size / max(rows[-1][2], 1):.3f} | {1000 * seconds / turns:.1f} |"
+        )
 
 
 def main() -> None:
@@ -199,7 +230,11 @@ def main() -> None:
             for length in map(int, (os.environ.get("TURNS") or "10,100,500").split(",")):
                 saves: dict[str, list[float]] = {}
                 title = f'Turn {length}, {way}, durability="{DURABILITY}"'
-                compare(title, list(clients), functools.partial(measure_turns, clients, saves, way, length))
+                compare(
+                    title,
+                    list(clients),
+                    functools.partial(measure_turns, clients, saves, way, length),
+                )
                 for name, counts in saves.items():
                     print(f"\n{name}: {statistics.mean(counts):.1f} saves per turn")
         if turns := setting("STORED", 200):
@@ -209,6 +244,13 @@ def main() -> None:
 if __name__ == "__main__":
     if len(sys.argv) > 1:
         conversation = Conversation(sys.argv[1])
-        serve({"start": conversation.start, "talk": conversation.talk, "saves": conversation.saves, "stored": conversation.stored})
+        serve(
+            {
+                "start": conversation.start,
+                "talk": conversation.talk,
+                "saves": conversation.saves,
+                "stored": conversation.stored,
+            }
+        )
         os._exit(0)  # The threads of open connections would keep the process alive.
     main()

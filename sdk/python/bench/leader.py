@@ -31,8 +31,15 @@ def main() -> None:
         system.start_hawser(3)
         urls = sorted(system.env["HAWSER_URL"].split(","), key=role)
         before = role(urls[-1])
-        orders = {"only followers": urls[:2], "first URL a follower": urls, "first URL the leader": urls[::-1]}
-        agents = {name: Hawser(",".join(order)).agent(f"agent-{i}") for i, (name, order) in enumerate(orders.items())}
+        orders = {
+            "only followers": urls[:2],
+            "first URL a follower": urls,
+            "first URL the leader": urls[::-1],
+        }
+        agents = {
+            name: Hawser(",".join(order)).agent(f"agent-{i}")
+            for i, (name, order) in enumerate(orders.items())
+        }
         times: dict[str, list[float]] = {name: [] for name in orders}
         for first in range(0, CALLS, TURN):
             for name in random.sample([*orders], len(orders)):
@@ -41,8 +48,14 @@ def main() -> None:
                     agents[name].save({"step": step})
                     times[name].append(1000 * (time.perf_counter() - began))
         if role(urls[-1]) != before:
-            raise RuntimeError("the leader has changed during the measurement; run the benchmark again")
-        print_table("A lone save on three nodes", {name: {"p50": statistics.median(ms)} for name, ms in times.items()}, "p50")
+            raise RuntimeError(
+                "the leader has changed during the measurement; run the benchmark again"
+            )
+        print_table(
+            "A lone save on three nodes",
+            {name: {"p50": statistics.median(ms)} for name, ms in times.items()},
+            "p50",
+        )
 
 
 if __name__ == "__main__":

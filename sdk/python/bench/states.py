@@ -25,7 +25,12 @@ from common import Client, Figures, System, compare, serve, setting
 import hawserdb
 
 TYPESCRIPT_CLIENT = Path(__file__).resolve().parents[2] / "typescript/dist/bench/states.js"
-NAMES = {"save": "Python, save", "run": "Python, run", "ts-save": "TypeScript, save", "ts-run": "TypeScript, run"}
+NAMES = {
+    "save": "Python, save",
+    "run": "Python, run",
+    "ts-save": "TypeScript, save",
+    "ts-run": "TypeScript, run",
+}
 
 Job = Callable[[], object]
 """Performs the steps of a history whose first state is already saved."""
@@ -63,7 +68,10 @@ def running(db: hawserdb.Hawser, history: History) -> Job:
         resumed.release()
         paused.get(timeout=600)
 
-    threading.Thread(target=lambda: db.run(uuid.uuid4().hex, step, start=history.start, failover=False), daemon=True).start()
+    threading.Thread(
+        target=lambda: db.run(uuid.uuid4().hex, step, start=history.start, failover=False),
+        daemon=True,
+    ).start()
     paused.get(timeout=600)
     return job
 
@@ -73,7 +81,9 @@ def inserting() -> Callable[[History], Job]:
     import psycopg
 
     connection = psycopg.connect(os.environ["POSTGRES_URL"], autocommit=True)
-    connection.execute("CREATE TABLE states (name text, version serial, state text, PRIMARY KEY (name, version))")
+    connection.execute(
+        "CREATE TABLE states (name text, version serial, state text, PRIMARY KEY (name, version))"
+    )
     insert = "INSERT INTO states (name, state) VALUES (%s, %b)"
 
     def prepare(history: History) -> Job:
@@ -91,13 +101,18 @@ def client(way: str) -> None:
         db = hawserdb.Hawser()
 
         def prepare_job(history: History) -> Job:
-            return running(db, history) if way == "run" else saving(db.agent(uuid.uuid4().hex).save, history)
+            return (
+                running(db, history)
+                if way == "run"
+                else saving(db.agent(uuid.uuid4().hex).save, history)
+            )
 
     jobs: list[Job] = []
 
     def prepare(file: str) -> None:
         jobs[:] = [
-            prepare_job(History(start, [Step(*step) for step in steps])) for start, steps in json.loads(Path(file).read_bytes())
+            prepare_job(History(start, [Step(*step) for step in steps]))
+            for start, steps in json.loads(Path(file).read_bytes())
         ]
 
     def work() -> None:
@@ -110,15 +125,23 @@ def client(way: str) -> None:
 def compare_workload(clients: dict[System, Client], size: str) -> None:
     """Print the table of one workload."""
     if size == "histories":
-        title, workload = f"A step of {'recorded' if os.environ.get('STATES') else 'generated'} histories", histories()
+        title, workload = (
+            f"A step of {'recorded' if os.environ.get('STATES') else 'generated'} histories",
+            histories(),
+        )
     else:
-        title, workload = f"A step of a state of {size} MB", [large(int(float(size) * 1e6), setting("STEPS", 65))]
+        title, workload = (
+            f"A step of a state of {size} MB",
+            [large(int(float(size) * 1e6), setting("STEPS", 65))],
+        )
     text = json.dumps(workload)
 
     def work(system: System) -> Figures:
         (system.directory / "workload.json").write_text(text)
         clients[system].call("prepare", "workload.json")
-        return system.measure(sum(len(history.steps) for history in workload), lambda: clients[system].call("work"))
+        return system.measure(
+            sum(len(history.steps) for history in workload), lambda: clients[system].call("work")
+        )
 
     compare(title, list(clients), work)
 
@@ -130,7 +153,11 @@ def main() -> None:
         for way in (os.environ.get("WAYS") or ",".join(NAMES)).split(","):
             system = stack.enter_context(System(NAMES[way]))
             system.start_hawser()
-            command = ("node", TYPESCRIPT_CLIENT) if way.startswith("ts-") else (sys.executable, Path(__file__).resolve())
+            command = (
+                ("node", TYPESCRIPT_CLIENT)
+                if way.startswith("ts-")
+                else (sys.executable, Path(__file__).resolve())
+            )
             clients[system] = system.start_client(*command, way.removeprefix("ts-"))
         system = stack.enter_context(System("json.dumps and INSERT"))
         system.start_postgres()

@@ -94,10 +94,14 @@ def main() -> None:
             whole_run += late
             all_early += early
             print_table(
-                f"a step of a run of {length:,} steps", {f"step {length:,}": total(late, WIDTH), "step 100": total(early, WIDTH)}
+                f"a step of a run of {length:,} steps",
+                {f"step {length:,}": total(late, WIDTH), "step 100": total(early, WIDTH)},
             )
         whole_run.append(system.measure(1, lambda: time.sleep(VERIFICATION_DELAY)) | {"wall": 0.0})
-        rows = {"whole run": total(whole_run, done), "step 100": total(all_early, WIDTH * len(lengths))}
+        rows = {
+            "whole run": total(whole_run, done),
+            "step 100": total(all_early, WIDTH * len(lengths)),
+        }
         print_table(f"the mean of {done:,} steps, with their verification", rows)
 
 

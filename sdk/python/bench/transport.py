@@ -55,7 +55,9 @@ async def count_threads(db: AsyncHawser, agents: int) -> int:
         waiting.add(turn.agent.name)
         await turn.receive()
 
-    tasks = [asyncio.ensure_future(db.run(f"waiting/{i}", step, start=0, ttl=60)) for i in range(agents)]
+    tasks = [
+        asyncio.ensure_future(db.run(f"waiting/{i}", step, start=0, ttl=60)) for i in range(agents)
+    ]
     while len(waiting) < agents and not any(task.done() for task in tasks):
         await asyncio.sleep(0.1)
     threads = threading.active_count()
@@ -78,12 +80,18 @@ async def main(url: str) -> None:
                 middle = time.process_time()
                 await async_saves(db, callers, CALLS)
                 rounds.append((middle - start, time.process_time() - middle))
-            sync, awaited = (1e6 * statistics.median(times) / CALLS for times in zip(*rounds, strict=True))
-            print(f"{callers} at once: CPU time per save: sync {sync:.0f} us, async {awaited:.0f} us ({awaited / sync:.2f})")
+            sync, awaited = (
+                1e6 * statistics.median(times) / CALLS for times in zip(*rounds, strict=True)
+            )
+            print(
+                f"{callers} at once: CPU time per save: sync {sync:.0f} us, async {awaited:.0f} us ({awaited / sync:.2f})"
+            )
         print(f"{AGENTS} waiting agents: {await count_threads(db, AGENTS)} threads")
 
 
 if __name__ == "__main__":
-    resource.setrlimit(resource.RLIMIT_NOFILE, (8192, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    resource.setrlimit(
+        resource.RLIMIT_NOFILE, (8192, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+    )
     with testing.server() as server:
         asyncio.run(main(server.url))

@@ -21,13 +21,20 @@ class Counter(BaseLlm):
     async def generate_content_async(self, llm_request, stream=False):
         """Answer the last question."""
         count = sum(content.role == "user" for content in llm_request.contents)
-        yield LlmResponse(content=Content(role="model", parts=[Part(text=f"You have asked {count} times.")]))
+        yield LlmResponse(
+            content=Content(role="model", parts=[Part(text=f"You have asked {count} times.")])
+        )
 
 
 async def main() -> None:
     """Ask one question."""
     agent = LlmAgent(name="counter", model=Counter())
-    runner = Runner(app_name="count", agent=agent, session_service=HawserSessionService(), auto_create_session=True)
+    runner = Runner(
+        app_name="count",
+        agent=agent,
+        session_service=HawserSessionService(),
+        auto_create_session=True,
+    )
     question = Content(role="user", parts=[Part(text="How often have I asked?")])
     async for event in runner.run_async(user_id="me", session_id="user-7", new_message=question):
         print(event.content.parts[0].text)

@@ -18,7 +18,12 @@ class Interrupted(AgentsException):
 
 
 async def reply(
-    run: durable.AsyncRun, history: list[Any], text: str, is_interrupted: Callable[[], bool], *, agent: Agent
+    run: durable.AsyncRun,
+    history: list[Any],
+    text: str,
+    is_interrupted: Callable[[], bool],
+    *,
+    agent: Agent,
 ) -> list[Any]:
     """Answer one message. The agent's model must be a ``Model``, and not a name."""
 
@@ -34,7 +39,16 @@ async def reply(
 
     message = {"role": "user", "content": text}
     try:
-        result = await run_agent(run, agent.clone(model=Interruptible()), [*history, message], stream=True)
+        result = await run_agent(
+            run, agent.clone(model=Interruptible()), [*history, message], stream=True
+        )
     except Interrupted as error:
-        return [message, *(item.to_input_item() for item in error.run_data.new_items if item.type != "tool_approval_item")]
+        return [
+            message,
+            *(
+                item.to_input_item()
+                for item in error.run_data.new_items
+                if item.type != "tool_approval_item"
+            ),
+        ]
     return result.to_input_list()[len(history) :]

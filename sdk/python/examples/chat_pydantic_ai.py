@@ -15,10 +15,17 @@ from hawserdb.pydantic_ai import HawserDurability
 
 
 async def reply(
-    run: durable.AsyncRun, history: list[ModelMessage], text: str, is_interrupted: Callable[[], bool], *, agent: Agent
+    run: durable.AsyncRun,
+    history: list[ModelMessage],
+    text: str,
+    is_interrupted: Callable[[], bool],
+    *,
+    agent: Agent,
 ) -> list[ModelMessage]:
     class Interruptible(AbstractCapability[Any]):
-        async def wrap_model_request(self, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> Any:
+        async def wrap_model_request(
+            self, ctx: RunContext[Any], *, request_context: Any, handler: Any
+        ) -> Any:
             async def watch() -> None:
                 while not is_interrupted():
                     await asyncio.sleep(0.1)
@@ -30,8 +37,13 @@ async def reply(
             finally:
                 watcher.cancel()
 
-    capabilities = [HawserDurability(run, stream=True), Interruptible()]  # in this order, the hook runs inside the model's step
+    capabilities = [
+        HawserDurability(run, stream=True),
+        Interruptible(),
+    ]  # in this order, the hook runs inside the model's step
     try:
-        return (await agent.run(text, message_history=history, capabilities=capabilities)).new_messages()
+        return (
+            await agent.run(text, message_history=history, capabilities=capabilities)
+        ).new_messages()
     except RunCancelled as cancelled:
         return cancelled.new_messages()

@@ -26,7 +26,10 @@ class Scripted(BaseChatModel):
     def _generate(self, messages, *_, **__):
         print("the model is asked")
         found = [message.content for message in messages if message.type == "tool"]
-        calls = [{"name": "search", "args": {"topic": topic}, "id": topic} for topic in ("ropes", "knots")]
+        calls = [
+            {"name": "search", "args": {"topic": topic}, "id": topic}
+            for topic in ("ropes", "knots")
+        ]
         message = AIMessage(" and ".join(found)) if found else AIMessage("", tool_calls=calls)
         return ChatResult(generations=[ChatGeneration(message=message)])
 

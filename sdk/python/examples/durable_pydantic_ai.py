@@ -15,9 +15,16 @@ from hawserdb.pydantic_ai import HawserDurability
 def answer(messages, info):
     """Simulate a model: search for two topics, and then report the results."""
     print("the model is asked")
-    found = [part.content for message in messages for part in message.parts if part.part_kind == "tool-return"]
+    found = [
+        part.content
+        for message in messages
+        for part in message.parts
+        if part.part_kind == "tool-return"
+    ]
     if not found:
-        return ModelResponse([ToolCallPart("search", {"topic": topic}) for topic in ("ropes", "knots")])
+        return ModelResponse(
+            [ToolCallPart("search", {"topic": topic}) for topic in ("ropes", "knots")]
+        )
     return ModelResponse([TextPart(" and ".join(found))])
 
 

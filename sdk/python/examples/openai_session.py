@@ -17,8 +17,12 @@ class Counter(Model):
     async def get_response(self, system_instructions, input, *_, **__):  # noqa: A002
         """Answer the last question."""
         count = sum(item.get("role") == "user" for item in input)
-        text = ResponseOutputText(type="output_text", text=f"You have asked {count} times.", annotations=[])
-        message = ResponseOutputMessage(id=f"m{count}", type="message", role="assistant", status="completed", content=[text])
+        text = ResponseOutputText(
+            type="output_text", text=f"You have asked {count} times.", annotations=[]
+        )
+        message = ResponseOutputMessage(
+            id=f"m{count}", type="message", role="assistant", status="completed", content=[text]
+        )
         return ModelResponse(output=[message], usage=Usage(), response_id=None)
 
     async def stream_response(self, *_, **__):
@@ -31,7 +35,12 @@ async def main():
     """Ask one question."""
     session = HawserSession("user-7")  # $HAWSER_URL, or the node on this machine
     agent = Agent(name="counter", model=Counter())
-    result = await Runner.run(agent, "How often have I asked?", session=session, run_config=RunConfig(tracing_disabled=True))
+    result = await Runner.run(
+        agent,
+        "How often have I asked?",
+        session=session,
+        run_config=RunConfig(tracing_disabled=True),
+    )
     print(result.final_output)
 
 

@@ -35,7 +35,10 @@ for version in agent.versions(limit=2):
     print(f"version {version.number}: {version.size} bytes, {version.created_at:%H:%M:%S}")
 print("it began with", agent.load(version=1)["notes"])
 
-with hawser.lock("report"), hawser.transaction() as t:  # one process at a time; both agents change, or neither
+with (
+    hawser.lock("report"),
+    hawser.transaction() as t,
+):  # one process at a time; both agents change, or neither
     t["crew/editor"] = {"inbox": list(state["notes"].values())}
     t["crew/log"] = {"reports": (t["crew/log"] or {"reports": 0})["reports"] + 1}
 print("the editor has", len(hawser.agent("crew/editor").load()["inbox"]), "notes")

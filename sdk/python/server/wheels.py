@@ -48,24 +48,40 @@ def release_version() -> str:
     return str(version)
 
 
-def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
+def build_wheel(
+    wheel_directory: str, config_settings: object = None, metadata_directory: object = None
+) -> str:
     """Build the wheel for this machine. pip calls it."""
     go = os.environ.get("GO") or shutil.which("go")
     if not go:
         raise SystemExit("building hawserdb-server requires Go; see https://go.dev/dl")
     with tempfile.TemporaryDirectory() as built:
         program, texts = compile_program(go, Path(built), {})
-        return pack(Path(wheel_directory), re.sub(r"[-.]", "_", sysconfig.get_platform()), program, texts)
+        return pack(
+            Path(wheel_directory), re.sub(r"[-.]", "_", sysconfig.get_platform()), program, texts
+        )
 
 
 def compile_program(go: str, folder: Path, target: dict[str, str]) -> tuple[Path, dict[str, bytes]]:
     """Compile the program into a folder, and return its path and licenses. ``target`` may set GOOS and GOARCH."""
     environment = {**os.environ, **target, "CGO_ENABLED": "0", "GOGC": "400"}
-    suffix = subprocess.check_output([go, "env", "GOEXE"], cwd=CHECKOUT, env=environment, text=True).strip()
+    suffix = subprocess.check_output(
+        [go, "env", "GOEXE"], cwd=CHECKOUT, env=environment, text=True
+    ).strip()
     program = folder / f"hawser{suffix}"
     # These are the Makefile's flags, so after `make build` only the linker runs.
-    flags = ["-buildvcs=false", "-trimpath", "-gcflags=all=-dwarf=false", f"-ldflags=-s -w {stamps()}"]
-    subprocess.run([go, "build", *flags, "-o", str(program), "./cmd/hawser"], cwd=CHECKOUT, env=environment, check=True)
+    flags = [
+        "-buildvcs=false",
+        "-trimpath",
+        "-gcflags=all=-dwarf=false",
+        f"-ldflags=-s -w {stamps()}",
+    ]
+    subprocess.run(
+        [go, "build", *flags, "-o", str(program), "./cmd/hawser"],
+        cwd=CHECKOUT,
+        env=environment,
+        check=True,
+    )
     return program, licenses(go, environment)
 
 
@@ -73,7 +89,9 @@ def stamps() -> str:
     """Return the linker flags that record the commit and its date, or nothing outside a git checkout."""
 
     def git(*arguments: str) -> str:
-        return subprocess.check_output(["git", *arguments], cwd=CHECKOUT, stderr=subprocess.DEVNULL, text=True).strip()
+        return subprocess.check_output(
+            ["git", *arguments], cwd=CHECKOUT, stderr=subprocess.DEVNULL, text=True
+        ).strip()
 
     try:
         commit = git("describe", "--always", "--dirty", "--abbrev=8", "--exclude=*")
@@ -85,11 +103,18 @@ def stamps() -> str:
 def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
     """Return the licenses of Hawser and of all modules and fonts that the program contains, by path."""
     found = {"LICENSE": (CHECKOUT / "LICENSE").read_bytes()}
-    found |= {f"fonts/{file.name}": file.read_bytes() for file in sorted(CHECKOUT.glob("gateway/console/built/*-licence.txt"))}
+    found |= {
+        f"fonts/{file.name}": file.read_bytes()
+        for file in sorted(CHECKOUT.glob("gateway/console/built/*-licence.txt"))
+    }
     form = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}"
     command = [go, "list", "-deps", "-f", form, "./cmd/hawser"]
-    listed = subprocess.run(command, cwd=CHECKOUT, env=environment, check=True, capture_output=True, text=True).stdout
-    for module, directory in sorted(line.split(" ", 1) for line in set(listed.splitlines()) if line):
+    listed = subprocess.run(
+        command, cwd=CHECKOUT, env=environment, check=True, capture_output=True, text=True
+    ).stdout
+    for module, directory in sorted(
+        line.split(" ", 1) for line in set(listed.splitlines()) if line
+    ):
         for file in sorted(Path(directory).iterdir()):
             if re.match(r"(?i)(licen[sc]e|copying|notice)", file.name) and file.is_file():
                 found[f"{module}/{file.name}"] = file.read_bytes()
@@ -115,7 +140,9 @@ def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> s
     name = f"{NAME}-{version}-py3-none-{tag}.whl"
     with zipfile.ZipFile(folder / name, "w", zipfile.ZIP_DEFLATED) as wheel:
         for path, data in files.items():
-            entry = zipfile.ZipInfo(path)  # with a fixed time, so that the same program gives the same wheel
+            entry = zipfile.ZipInfo(
+                path
+            )  # with a fixed time, so that the same program gives the same wheel
             entry.compress_type = zipfile.ZIP_DEFLATED
             entry.external_attr = (0o100755 if "/scripts/" in path else 0o100644) << 16
             wheel.writestr(entry, data)

@@ -43,10 +43,17 @@ def call(key: str, result: Any) -> Any:
 @durable.workflow
 def order(run: durable.Run, day: Any) -> Any:
     packed = run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))
-    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))  # 0.1.0 returned the first step's result here
+    run.step(
+        "pack", lambda _: call("pack", Parcel(2)), (day, {1})
+    )  # 0.1.0 returned the first step's result here
     paid = run.step("pay", lambda: call("pay", "receipt"), once=True)
     if run.ask("Ship it?", choices=["yes", "no"]) == "yes":
-        return [day, paid, packed["weight"], run.step("ship", lambda: call("ship", Parcel(3)))["weight"]]
+        return [
+            day,
+            paid,
+            packed["weight"],
+            run.step("ship", lambda: call("ship", Parcel(3)))["weight"],
+        ]
     return None
 
 
@@ -64,7 +71,9 @@ def poll(run: durable.Run) -> Any:
 
 @durable.workflow
 async def report(run: durable.AsyncRun) -> Any:
-    return await asyncio.gather(*(run.step(key, lambda key=key: call(key, key)) for key in ("ropes", "knots")))
+    return await asyncio.gather(
+        *(run.step(key, lambda key=key: call(key, key)) for key in ("ropes", "knots"))
+    )
 
 
 @durable.workflow
@@ -103,7 +112,10 @@ def record() -> None:
         report._code = "with a comment"
         leave("comment", report)
         runs = {
-            found.name: {"labels": found.version.labels, "state": hawser.agent(found.name).load(as_=bytes).decode()}
+            found.name: {
+                "labels": found.version.labels,
+                "state": hawser.agent(found.name).load(as_=bytes).decode(),
+            }
             for found in hawser.agents("runs")
             if found.version
         }

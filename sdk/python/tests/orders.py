@@ -15,7 +15,9 @@ from hawserdb import durable
 
 def call(path: str) -> int:
     """Call the server of the test, which answers with a number."""
-    request = urllib.request.Request(f"{os.environ['TEST_SERVER']}/{path}", headers={"From": str(os.getpid())})
+    request = urllib.request.Request(
+        f"{os.environ['TEST_SERVER']}/{path}", headers={"From": str(os.getpid())}
+    )
     with urllib.request.urlopen(request, timeout=60) as answer:
         return int(answer.read())
 
@@ -31,7 +33,12 @@ async def crew(run: durable.AsyncRun, length: int) -> int:
     """Repeatedly make three calls in parallel."""
 
     async def work(member: int) -> int:
-        return sum([await run.step(f"call {member}.{i}", call, f"{run.id}/call%20{member}.{i}") for i in range(length)])
+        return sum(
+            [
+                await run.step(f"call {member}.{i}", call, f"{run.id}/call%20{member}.{i}")
+                for i in range(length)
+            ]
+        )
 
     return sum(await asyncio.gather(*map(work, range(3))))
 

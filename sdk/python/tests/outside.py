@@ -70,12 +70,18 @@ def outside(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator
 
 
 def python(*arguments: str, folder: pathlib.Path) -> subprocess.Popen[str]:
-    path = os.pathsep.join(map(str, (pathlib.Path(durable.__file__).parents[2], pathlib.Path(__file__).parent)))
+    path = os.pathsep.join(
+        map(str, (pathlib.Path(durable.__file__).parents[2], pathlib.Path(__file__).parent))
+    )
     environment = {**os.environ, "PYTHONPATH": path}
-    return subprocess.Popen([sys.executable, *arguments], cwd=folder, env=environment, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen(
+        [sys.executable, *arguments], cwd=folder, env=environment, stdout=subprocess.PIPE, text=True
+    )
 
 
-def command(*arguments: str, folder: pathlib.Path = pathlib.Path(__file__).parent) -> subprocess.Popen[str]:
+def command(
+    *arguments: str, folder: pathlib.Path = pathlib.Path(__file__).parent
+) -> subprocess.Popen[str]:
     """Start ``python -m hawserdb.durable`` where the workflows are."""
     return python("-m", "hawserdb.durable", *arguments, folder=folder)
 
@@ -90,7 +96,9 @@ def output(process: subprocess.Popen[str]) -> str:
 
 
 @contextlib.contextmanager
-def working(hawser: testing.Server, *workflows: WorkflowFunction, threads: int = 2) -> Iterator[None]:
+def working(
+    hawser: testing.Server, *workflows: WorkflowFunction, threads: int = 2
+) -> Iterator[None]:
     """Run a worker in this process during a block."""
     worker = Worker(hawser, {found.name: found for found in workflows}, threads=threads, ttl=30)
     thread = threading.Thread(target=worker.run)

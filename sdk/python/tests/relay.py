@@ -41,7 +41,9 @@ class Relay:
         self.faults: list[Any] = []
         self.requests: list[dict[str, str]] = []
         self.delay = 0.0  # seconds for each request
-        self.on_request: Callable[[], object] = lambda: None  # called before each request is forwarded
+        self.on_request: Callable[[], object] = lambda: (
+            None
+        )  # called before each request is forwarded
         self.lost = 0  # the number of dropped responses
         self.role: str | None = None  # replaces the node's Raft-Role; "" removes it
         relay, target = self, urlsplit(node).netloc
@@ -69,7 +71,12 @@ class Relay:
                     return self.answer(429, {"Content-Type": "application/problem+json"}, fault)
                 node = http.client.HTTPConnection(target, timeout=60)
                 try:
-                    node.request(self.command, self.path, body, {**dict(self.headers.items()), "Host": target})
+                    node.request(
+                        self.command,
+                        self.path,
+                        body,
+                        {**dict(self.headers.items()), "Host": target},
+                    )
                     answer = node.getresponse()
                     data = answer.read()
                 finally:
@@ -115,7 +122,9 @@ class Relay:
         """Resume forwarding after a total of ``lost`` responses have been dropped."""
         end = time.monotonic() + 30
         while self.lost < lost:
-            assert time.monotonic() < end, f"{self.lost} requests were executed of {lost} that were to lose their answers"
+            assert time.monotonic() < end, (
+                f"{self.lost} requests were executed of {lost} that were to lose their answers"
+            )
             time.sleep(0.01)
         self.faults = []
 

@@ -43,14 +43,24 @@ def offered(name):
     lines = set(of_command(COMMANDS[name]))
     if ".langgraph.server" in MODULES[name]:
         routes = importlib.import_module("hawserdb.langgraph.server._routes").ROUTES
-        lines.update(f"the LangGraph server has the route {route.method} {route.path}" for route in routes)
+        lines.update(
+            f"the LangGraph server has the route {route.method} {route.path}" for route in routes
+        )
     for suffix in MODULES[name]:
         module = importlib.import_module("hawserdb" + suffix)
-        own = [name for name, value in vars(module).items() if getattr(value, "__module__", "") == module.__name__]
+        own = [
+            name
+            for name, value in vars(module).items()
+            if getattr(value, "__module__", "") == module.__name__
+        ]
         for member in getattr(module, "__all__", own):
             value = getattr(module, member)
             if not member.startswith("_") and callable(value):
-                lines.update((of_class if inspect.isclass(value) else of_function)(f"{module.__name__}.{member}", value))
+                lines.update(
+                    (of_class if inspect.isclass(value) else of_function)(
+                        f"{module.__name__}.{member}", value
+                    )
+                )
     return lines
 
 
@@ -58,7 +68,11 @@ def missing(name):
     """Return the released lines that the package lacks, each prefixed with its release's commit."""
     files, now = sorted(RECORDINGS.glob(f"*/{name}")), offered(name)
     assert files, f"no release has {name}"
-    return [f"{file.parent.name}: {line}" for file in files for line in lacking(file.read_text().splitlines(), now)]
+    return [
+        f"{file.parent.name}: {line}"
+        for file in files
+        for line in lacking(file.read_text().splitlines(), now)
+    ]
 
 
 def record(commit, name):
@@ -70,7 +84,11 @@ def record(commit, name):
 
 def lacking(released, now):
     """Return the released lines that the current package does not satisfy. A function may need fewer arguments than it did."""
-    needs = {path: set(names.split()) for path, found, names in (line.partition(" needs:") for line in now) if found}
+    needs = {
+        path: set(names.split())
+        for path, found, names in (line.partition(" needs:") for line in now)
+        if found
+    }
 
     def holds(line):
         path, found, names = line.partition(" needs:")
@@ -82,15 +100,25 @@ def lacking(released, now):
 def of_class(path, kind):
     yield f"{path} is a class"
     for base in kind.__mro__[1:-1]:
-        if issubclass(kind, BaseException) or not base.__name__.startswith(("_", "Generic", "ABC", "Protocol")):
+        if issubclass(kind, BaseException) or not base.__name__.startswith(
+            ("_", "Generic", "ABC", "Protocol")
+        ):
             yield f"{path} is a {base.__name__}"
-    for base in (base for base in kind.__mro__ if base.__module__ == kind.__module__ or base.__module__.startswith("hawserdb")):
+    for base in (
+        base
+        for base in kind.__mro__
+        if base.__module__ == kind.__module__ or base.__module__.startswith("hawserdb")
+    ):
         for name in {*vars(base), *inspect.get_annotations(base), *assigned(base)}:
             member = getattr(kind, name, None)
             if name == "__init__" and not GIVEN.fullmatch(kind.__name__):
                 yield from of_function(f"{path}.{name}", member)
             elif re.fullmatch(r"[^_].*|__a?(enter|exit|iter|next)__", name):
-                yield from of_function(f"{path}.{name}", member) if inspect.isroutine(member) else [f"{path}.{name} is a value"]
+                yield from (
+                    of_function(f"{path}.{name}", member)
+                    if inspect.isroutine(member)
+                    else [f"{path}.{name} is a value"]
+                )
 
 
 def assigned(kind):
@@ -99,7 +127,11 @@ def assigned(kind):
     if not inspect.isfunction(constructor) or not constructor.__code__.co_filename.endswith(".py"):
         return []  # a dataclass's constructor has no source
     nodes = ast.walk(ast.parse(textwrap.dedent(inspect.getsource(constructor))))
-    stores = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
+    stores = (
+        node
+        for node in nodes
+        if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)
+    )
     return [node.attr for node in stores if ast.unparse(node.value) == "self"]
 
 
@@ -116,18 +148,30 @@ def of_function(path, function):
             yield f"{path} takes more arguments from {place} on"
         if p.kind is Kind.VAR_KEYWORD:
             yield f"{path} takes any keyword"
-    needed = [p.name for p in parameters if p.default is p.empty and p.kind not in (Kind.VAR_POSITIONAL, Kind.VAR_KEYWORD)]
+    needed = [
+        p.name
+        for p in parameters
+        if p.default is p.empty and p.kind not in (Kind.VAR_POSITIONAL, Kind.VAR_KEYWORD)
+    ]
     yield " ".join([f"{path} needs:", *needed])
 
 
 def of_command(module):
     def usage(*command):
-        text = subprocess.run([sys.executable, "-m", module, *command, "--help"], capture_output=True, text=True, check=True)
+        text = subprocess.run(
+            [sys.executable, "-m", module, *command, "--help"],
+            capture_output=True,
+            text=True,
+            check=True,
+        )
         return text.stdout.partition("\n\n")[0]
 
     for command in re.search(r"\{(.*?)\}", usage())[1].split(","):
         yield f"python -m {module} {command}"
-        yield from (f"python -m {module} {command} {flag}" for flag in re.findall(r"--[\w-]+", usage(command)))
+        yield from (
+            f"python -m {module} {command} {flag}"
+            for flag in re.findall(r"--[\w-]+", usage(command))
+        )
 
 
 if __name__ == "__main__":

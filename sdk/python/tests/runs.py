@@ -46,7 +46,9 @@ def advance(db, workflow, run, days=0, args=()):
     """Continue a run once, some days from now. Return its result, or its status if it stops."""
     workflow.start(run, *args)
     with contextlib.suppress(Stopped), db.agent(f"runs/{run}").claim(ttl=60) as own:
-        return workflow._continue(own, lambda found: found.clock.skip_to(found.clock() + days * 86400))
+        return workflow._continue(
+            own, lambda found: found.clock.skip_to(found.clock() + days * 86400)
+        )
     return durable.status(run)
 
 

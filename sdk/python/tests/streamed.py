@@ -51,9 +51,15 @@ def remaining(agent, is_last=None):
         (timer := threading.Timer(LIMIT, reader.close)).start()
         try:
             for event in reader:
-                chunks = [chunk for chunk in chunks if event.type != "reset" or chunk.step != event.step]
+                chunks = [
+                    chunk for chunk in chunks if event.type != "reset" or chunk.step != event.step
+                ]
                 chunks += [event] * (event.type == "chunk")
-                if (event.type == "chunk" and is_last(event.value)) if is_last else event.type == "end":
+                if (
+                    (event.type == "chunk" and is_last(event.value))
+                    if is_last
+                    else event.type == "end"
+                ):
                     return [chunk.value for chunk in chunks]
         finally:
             timer.cancel()
@@ -65,7 +71,12 @@ def fill_streams(monkeypatch):
     request, is_full = Hawser._request, threading.Event()
 
     async def refuse(self, method, path, **options):
-        if is_full.is_set() and method == "POST" and path.startswith("streams/") and b'"values"' in options["body"]:
+        if (
+            is_full.is_set()
+            and method == "POST"
+            and path.startswith("streams/")
+            and b'"values"' in options["body"]
+        ):
             raise HawserError("the stream is full", code="storage_full")
         return await request(self, method, path, **options)
 

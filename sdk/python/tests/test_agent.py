@@ -61,7 +61,10 @@ def test_lists_agents(hawser: testing.Server) -> None:
     with Hawser(hawser.url, namespace="other") as other:
         for name in ("crew/rät ?", "crew/b%2F", "else"):
             other.agent(name).save(name)
-        assert [(a.name, a.head) for a in other.agents("crew")] == [("crew/b%2F", 1), ("crew/rät ?", 1)]
+        assert [(a.name, a.head) for a in other.agents("crew")] == [
+            ("crew/b%2F", 1),
+            ("crew/rät ?", 1),
+        ]
         assert other.agent("crew/b%2F").load() == "crew/b%2F"
         assert [a.name for a in other.agents(limit=1)] == ["crew/b%2F"]
     assert not list(hawser.agents("else"))

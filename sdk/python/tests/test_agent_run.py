@@ -36,7 +36,18 @@ def test_the_variable_names_the_agent_of_the_command(hawser: testing.Server, age
     agent.save(1000)
     endpoint = f"127.0.0.1:{urlsplit(hawser.url).port - testing.PORTS}"
     environment = {**os.environ, "HAWSER_URL": hawser.url, "HAWSER_ENDPOINTS": endpoint}
-    command = [dev.binary(), "agent", "run", agent.name, "--ttl", "60s", "--", sys.executable, "-c", PROGRAM]
+    command = [
+        dev.binary(),
+        "agent",
+        "run",
+        agent.name,
+        "--ttl",
+        "60s",
+        "--",
+        sys.executable,
+        "-c",
+        PROGRAM,
+    ]
     subprocess.run(command, env=environment, check=True, timeout=120)
     assert agent.load() == 1111
     assert list(hawser.agents("default")) == []

@@ -11,7 +11,18 @@ from typing import Any
 import pytest
 from relay import Relay
 
-from hawserdb import Agent, AsyncAgent, AsyncHawser, AsyncTurn, Busy, Conflict, Done, Hawser, OwnershipLost, testing
+from hawserdb import (
+    Agent,
+    AsyncAgent,
+    AsyncHawser,
+    AsyncTurn,
+    Busy,
+    Conflict,
+    Done,
+    Hawser,
+    OwnershipLost,
+    testing,
+)
 
 
 def run(hawser: testing.Server, main: Any) -> Any:
@@ -29,7 +40,10 @@ def test_has_all_methods() -> None:
         for name, method in inspect.getmembers(of, inspect.isfunction):
             if not name.startswith("_") and name != "call":
                 assert hasattr(twin, name), f"{twin.__name__} lacks {name}"
-                assert inspect.signature(getattr(twin, name)).parameters.keys() == inspect.signature(method).parameters.keys()
+                assert (
+                    inspect.signature(getattr(twin, name)).parameters.keys()
+                    == inspect.signature(method).parameters.keys()
+                )
 
 
 def test_the_same_awaited(hawser: testing.Server, agent: Agent) -> None:
@@ -43,7 +57,9 @@ def test_the_same_awaited(hawser: testing.Server, agent: Agent) -> None:
             await client.agent(agent.name).save({})
         others = [client.agent(f"{agent.name}/{n}") for n in range(100)]
         await asyncio.gather(*(other.save(other.name) for other in others))
-        assert await asyncio.gather(*(other.load() for other in others)) == [other.name for other in others]
+        assert await asyncio.gather(*(other.load() for other in others)) == [
+            other.name for other in others
+        ]
         async with client.lock("aio") as held:
             held.check()
             with pytest.raises(Busy):
@@ -68,7 +84,9 @@ def test_what_waits_can_be_cancelled(hawser: testing.Server, agent: Agent) -> No
 
             for wait in (claim, work):
                 waiter = asyncio.ensure_future(wait())
-                while (await asyncio.to_thread(hawser.call, "GET", f"claims/{agent.name}")).json()["waiting"] == 0:
+                while (await asyncio.to_thread(hawser.call, "GET", f"claims/{agent.name}")).json()[
+                    "waiting"
+                ] == 0:
                     await asyncio.sleep(0.01)
                 waiter.cancel()
                 with pytest.raises(asyncio.CancelledError):

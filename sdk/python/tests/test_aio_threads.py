@@ -145,7 +145,11 @@ def test_waits_need_no_threads_and_end_when_cancelled(node, waiting, kind, caplo
             held.enter_context(node.lock(f"held/{i}", ttl=TTL))
             held.enter_context(node.agent(f"held/{i}").claim(ttl=TTL)).save(0)
         asyncio.run(main())
-        assert node.call("GET", "claims/held/0").json()["waiters"] == node.call("GET", "locks/held/0").json()["waiters"] == []
+        assert (
+            node.call("GET", "claims/held/0").json()["waiters"]
+            == node.call("GET", "locks/held/0").json()["waiters"]
+            == []
+        )
     until(lambda: waiting_sockets() == 0)
     assert "waiting to claim the agent again" not in caplog.text
 
@@ -173,8 +177,14 @@ def test_steps_need_no_threads(node, kind, caplog):
     async def main():
         async with AsyncHawser(node.url, timeout=120) as db:
             if kind == "serve":
-                await asyncio.gather(*(db.agent(f"serve/{i}").send("go", create=True) for i in range(AGENTS)))
-                tasks = [asyncio.ensure_future(db.serve("serve", step, start=0, ttl=TTL, concurrency=AGENTS))]
+                await asyncio.gather(
+                    *(db.agent(f"serve/{i}").send("go", create=True) for i in range(AGENTS))
+                )
+                tasks = [
+                    asyncio.ensure_future(
+                        db.serve("serve", step, start=0, ttl=TTL, concurrency=AGENTS)
+                    )
+                ]
             else:
                 run = run_with(step, prepare=(lambda *_: None) if kind == "transaction" else None)
                 tasks = [asyncio.ensure_future(run(db, f"{kind}/{i}")) for i in range(AGENTS)]
@@ -193,7 +203,9 @@ def test_blocking_functions_do_not_exhaust_the_pool(hawser, agent):
 
     async def main():
         async with AsyncHawser(hawser.url) as db:
-            return await asyncio.gather(*(run_with(step)(db, f"{agent.name}/{i}") for i in range(count)))
+            return await asyncio.gather(
+                *(run_with(step)(db, f"{agent.name}/{i}") for i in range(count))
+            )
 
     assert sorted(asyncio.run(main())) == list(range(count))
 
@@ -202,7 +214,9 @@ def test_a_blocked_loop_keeps_its_claim(hawser, agent):
     async def main():
         async with AsyncHawser(hawser.url) as db, db.agent(agent.name).claim(ttl=3) as own:
             granted = own.hold._confirmed
-            until(lambda: own.hold._confirmed > granted + 3)  # blocks the loop for longer than the TTL
+            until(
+                lambda: own.hold._confirmed > granted + 3
+            )  # blocks the loop for longer than the TTL
             await own.save(1)
 
     asyncio.run(main())
@@ -220,7 +234,9 @@ def test_an_agent_that_is_granted_to_a_blocked_loop_counts_as_hung(hawser, agent
                 standby = asyncio.ensure_future(db.run(agent.name, receive, start=0))
                 await eventually(lambda: claim_of()["waiting"])
             until(lambda: [holder["instance"] for holder in claim_of()["holders"]] == [db.instance])
-            with Hawser(hawser.url) as other:  # the loop is blocked from the release above until the end of this block
+            with Hawser(
+                hawser.url
+            ) as other:  # the loop is blocked from the release above until the end of this block
                 assert other.run(agent.name, lambda _: Done, start=7) == 7
             standby.cancel()
             await asyncio.gather(standby, return_exceptions=True)

@@ -75,7 +75,10 @@ def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
         (answer(503), True),
         (answer(404), False),
         (like("OverloadedError", status_code=529), True),
-        (like("APIStatusError", status_code=200, body={"error": {"type": "overloaded_error"}}), True),
+        (
+            like("APIStatusError", status_code=200, body={"error": {"type": "overloaded_error"}}),
+            True,
+        ),
         (like("ClientResponseError", status=429), True),
         (like("ClientError", response={"Error": {"Code": "ThrottlingException"}}), True),
         (like("ClientError", response={"ResponseMetadata": {"HTTPStatusCode": 503}}), True),
@@ -101,16 +104,22 @@ def test_tells_what_passes(error: Exception, passes: bool) -> None:
 
 
 def test_repeats_only_what_may_happen_twice(clock: Clock) -> None:
-    call, left = scripted(CallPolicy("bank"), answer(429, "17"), answer(429, "86400"), answer(503), "paid")
+    call, left = scripted(
+        CallPolicy("bank"), answer(429, "17"), answer(429, "86400"), answer(503), "paid"
+    )
     with pytest.raises(CallFailed, match=r"'bank'.*503") as failed:
         call()
     assert (failed.value.attempts, left, clock.slept) == (3, ["paid"], [17, 60])
     busy = types.SimpleNamespace(status_code=503, raise_for_status=print)
-    call, _ = scripted(CallPolicy("model", idempotent=True), answer(503), RuntimeError(), busy, "rope")
+    call, _ = scripted(
+        CallPolicy("model", idempotent=True), answer(503), RuntimeError(), busy, "rope"
+    )
     assert call() == "rope"
 
 
-@pytest.mark.parametrize("error", [answer(401), NotDone(), TypeError(), Done(), like("Mine", transient=False)])
+@pytest.mark.parametrize(
+    "error", [answer(401), NotDone(), TypeError(), Done(), like("Mine", transient=False)]
+)
 def test_permanent_errors_come_as_they_are(clock: Clock, error: Exception) -> None:
     call, _ = scripted(CallPolicy("model", idempotent=True), *[error] * 6)
     for _ in range(6):  # these errors do not open the breaker
@@ -120,7 +129,9 @@ def test_permanent_errors_come_as_they_are(clock: Clock, error: Exception) -> No
 
 
 def test_the_breaker_opens_and_one_attempt_decides(clock: Clock) -> None:
-    call, left = scripted(CallPolicy("model", idempotent=True), *[answer(503)] * 6, "rope", answer(503), "knot")
+    call, left = scripted(
+        CallPolicy("model", idempotent=True), *[answer(503)] * 6, "rope", answer(503), "knot"
+    )
     for wait, attempts in ((0, 5), (2, 0), (1.1, 1)):
         clock.now += wait
         with pytest.raises(CallFailed) as failed:
@@ -138,7 +149,9 @@ def test_keeps_to_a_rate(clock: Clock) -> None:
 def test_leaves_a_function_that_hangs_behind(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(calls, "MAX_ABANDONED", 2)
     thaw = threading.Event()
-    with pytest.raises(CallFailed, match=r"no response within.*too many calls are hanging") as failed:
+    with pytest.raises(
+        CallFailed, match=r"no response within.*too many calls are hanging"
+    ) as failed:
         CallPolicy("model", idempotent=True, timeout=0.01, pause=0, concurrent=1)(thaw.wait)()
     thaw.set()
     assert failed.value.attempts == 2
@@ -179,7 +192,10 @@ def test_an_agent_waits_for_any_trouble_of_a_target(hawser: testing.Server, agen
 
 def test_a_call_with_a_timeout_is_no_hang(hawser: testing.Server, agent: Agent) -> None:
     def step(turn: Any) -> None:
-        turn.state = [CallPolicy("model", timeout=t)(lambda: bool(turn.agent.hold._hang_detector.silence))() for t in (600, None)]
+        turn.state = [
+            CallPolicy("model", timeout=t)(lambda: bool(turn.agent.hold._hang_detector.silence))()
+            for t in (600, None)
+        ]
         raise Done
 
     assert hawser.run(agent.name, step, start=[]) == [False, True]

@@ -24,9 +24,13 @@ def test_one_command_starts_a_chat_that_survives_its_worker(tmp_path, monkeypatc
     monkeypatch.setenv("BROWSER_JS", __file__)  # this test opens no page
 
     def post(path, **body):
-        request = urllib.request.Request(url + path, json.dumps(body).encode(), {"Content-Type": "application/json"})
+        request = urllib.request.Request(
+            url + path, json.dumps(body).encode(), {"Content-Type": "application/json"}
+        )
         try:
-            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120)
+            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                request, timeout=120
+            )
         except urllib.error.HTTPError as error:
             response = error
         with response:
@@ -44,8 +48,12 @@ def test_one_command_starts_a_chat_that_survives_its_worker(tmp_path, monkeypatc
                 assert post("/answer", question=question, answer="yes") == 200
                 remaining(chat, lambda value: value == "Result: ")
                 os.kill(int(worker), signal.SIGKILL)
-                values = remaining(chat, lambda value: "choices" in value and value["question"] != question)
-                assert post("/answer", question=question, answer="yes") == 400  # a second click approves nothing
+                values = remaining(
+                    chat, lambda value: "choices" in value and value["question"] != question
+                )
+                assert (
+                    post("/answer", question=question, answer="yes") == 400
+                )  # a second click approves nothing
         finally:
             app.terminate()
         assert app.stdout.read().count("Refund of order 17") == 1

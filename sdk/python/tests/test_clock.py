@@ -54,7 +54,11 @@ def client(node, monkeypatch):
 def requests(monkeypatch):
     """The paths of the requests of all clients."""
     paths, request = [], Transport.request
-    monkeypatch.setattr(Transport, "request", lambda *args, **options: (paths.append(args[2]), request(*args, **options))[1])
+    monkeypatch.setattr(
+        Transport,
+        "request",
+        lambda *args, **options: (paths.append(args[2]), request(*args, **options))[1],
+    )
     return paths
 
 
@@ -106,7 +110,9 @@ def test_a_suspended_run_is_due_after_an_advance_and_not_before(node, client, ki
 
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize("kind", WAITS)
-def test_a_wait_counts_from_an_advance_of_which_the_worker_has_not_heard(node, client, kind, is_async):
+def test_a_wait_counts_from_an_advance_of_which_the_worker_has_not_heard(
+    node, client, kind, is_async
+):
     (state, wait), gate = WAITS[kind], Gate()
 
     def blocking(run):
@@ -134,7 +140,9 @@ def test_the_pause_before_a_retry_counts_from_the_failure(node, client):
             raise ConnectionError("down")
         return attempt
 
-    job = durable.workflow(lambda run: run.step("flaky", flaky, retries=1, pause=10 * HOUR), name="job")
+    job = durable.workflow(
+        lambda run: run.step("flaky", flaky, retries=1, pause=10 * HOUR), name="job"
+    )
     with working(client, job, threads=1):
         job.start("a")
         with gate.holding():
@@ -175,7 +183,11 @@ def test_a_wait_beside_a_step_in_flight_notices_an_advance(node, client, kind):
     with working(client, job, threads=1):
         job.start("a")
         with gate.holding():
-            until(lambda: any("next" in step for step in client.agent("runs/a").load()["steps"].values()))
+            until(
+                lambda: any(
+                    "next" in step for step in client.agent("runs/a").load()["steps"].values()
+                )
+            )
             assert not woke.is_set()
             node.advance(DAY)
             assert woke.wait(TIMEOUT)
@@ -188,7 +200,12 @@ def test_a_run_without_a_worker_follows_an_advance(node, client, kind):
     node.advance(10 * DAY)
     job.start("a")
     result = in_thread(job.run, "a")
-    until(lambda: durable.status("a").wakes_at or any("next" in step for step in client.agent("runs/a").load()["steps"].values()))
+    until(
+        lambda: (
+            durable.status("a").wakes_at
+            or any("next" in step for step in client.agent("runs/a").load()["steps"].values())
+        )
+    )
     assert not result.done()
     node.advance(DAY)
     assert result.result(TIMEOUT) == "ended"
@@ -202,8 +219,13 @@ def test_skip_time_leaves_the_test_clock_alone(node, client):
 
 
 def test_a_series_follows_an_advance(node, client):
-    periods, since = [], datetime.datetime.fromtimestamp(int(node.now()) + HOUR, datetime.timezone.utc)
-    job = durable.workflow(lambda run, period: run.step("note", lambda: periods.append(period)), name="job")
+    periods, since = (
+        [],
+        datetime.datetime.fromtimestamp(int(node.now()) + HOUR, datetime.timezone.utc),
+    )
+    job = durable.workflow(
+        lambda run, period: run.step("note", lambda: periods.append(period)), name="job"
+    )
     job.every("daily", datetime.timedelta(days=1), since=since)
     with working(client, job):
         until(lambda: client.agent("runs/.series/daily").load(default=None))
@@ -231,7 +253,11 @@ def test_serve_sleeps_from_an_advance_during_its_step(node, client):
             node.advance(10 * DAY)
         until(lambda: agent.load() and not agent.show().owner)
         assert agent.load() == [False]
-        assert DAY - SLACK < int(agent.show().version.labels["hawser.wake"]) / 1000 - node.now() < DAY + 1
+        assert (
+            DAY - SLACK
+            < int(agent.show().version.labels["hawser.wake"]) / 1000 - node.now()
+            < DAY + 1
+        )
         node.advance(DAY)
         until(lambda: agent.load() == [False, True])
     finally:
@@ -280,7 +306,10 @@ def test_steps_and_replays_do_not_read_the_test_clock(client, requests):
 
 
 def test_waits_make_no_request_for_the_time_without_a_test_clock(db, requests):
-    job = durable.workflow(lambda run: [run.sleep(0.3), run.receive(timeout=0.3), run.ask("Go?", timeout=0.3)], name="job")
+    job = durable.workflow(
+        lambda run: [run.sleep(0.3), run.receive(timeout=0.3), run.ask("Go?", timeout=0.3)],
+        name="job",
+    )
     assert job.run("a") == [None, None, None]
     assert "cluster" not in requests
 
@@ -289,7 +318,9 @@ def test_other_nodes_refuse_an_advance(hawser, tmp_path):
     with Hawser(f"file:{tmp_path}/folder") as folder:
         for other in (hawser, folder):
             with pytest.raises(HawserError, match="hawser dev --test-clock") as raised:
-                other._transport.call("POST", "clock/advance", body=json.dumps({"by_ms": 1}), timeout=TIMEOUT)
+                other._transport.call(
+                    "POST", "clock/advance", body=json.dumps({"by_ms": 1}), timeout=TIMEOUT
+                )
             assert raised.value.code == "refused"
 
 
@@ -304,7 +335,9 @@ def true_time(request, monkeypatch):
 def test_a_worker_with_a_wrong_clock_follows_the_cluster(db, true_time):
     @durable.workflow
     def job(run, kind):
-        run.sleep(datetime.datetime.fromtimestamp(true_time() + 0.1, datetime.timezone.utc), key="short")
+        run.sleep(
+            datetime.datetime.fromtimestamp(true_time() + 0.1, datetime.timezone.utc), key="short"
+        )
         return WAITS[kind][1](run)
 
     with working(db, job):
@@ -317,7 +350,9 @@ def test_a_worker_with_a_wrong_clock_follows_the_cluster(db, true_time):
 
 def test_a_series_with_a_wrong_clock_follows_the_cluster(db, true_time):
     periods = []
-    job = durable.workflow(lambda run, period: run.step("note", lambda: periods.append(period.timestamp())), name="job")
+    job = durable.workflow(
+        lambda run, period: run.step("note", lambda: periods.append(period.timestamp())), name="job"
+    )
     job.every("often", datetime.timedelta(seconds=1))
     with working(db, job):
         until(lambda: periods)
@@ -345,7 +380,9 @@ def test_a_client_warns_once_about_different_clocks_and_saves_by_its_own(db, tru
 
 def test_the_estimate_stays_within_the_bounds_of_each_report(hawser):
     clock, host = ClusterClock(hawser._transport._read_clock), time.time()
-    clock.observe(1000 * (host - HOUR), now() - 2 * HOUR)  # the slow response does not contradict the host's clock
+    clock.observe(
+        1000 * (host - HOUR), now() - 2 * HOUR
+    )  # the slow response does not contradict the host's clock
     assert host - 1 <= clock() < host + SLACK
     before_jump = now() - 1
     clock.observe(1000 * (host + DAY), now())

@@ -22,8 +22,12 @@ SOURCE = SDK / "python/src/hawserdb"
 ADAPTERS = ["a2a", "adk", "claude", "langchain", "langgraph", "openai", "pydantic_ai"]
 TYPESCRIPT = sorted(path.name for path in SDK.glob("typescript-*"))
 
-PRIVATE = re.compile(r"(?!__hawser_|__dataclass_|__[a-z]+__$|_(make|replace|asdict|exit)$)_+[a-zA-Z]\w*")  # except Python's names
-STACK = re.compile(r"currentframe|getsource\w*|(extract|walk)_stack|linecache|(f|tb|gi|cr|ag)_(back|code|frame|globals|locals)")
+PRIVATE = re.compile(
+    r"(?!__hawser_|__dataclass_|__[a-z]+__$|_(make|replace|asdict|exit)$)_+[a-zA-Z]\w*"
+)  # except Python's names
+STACK = re.compile(
+    r"currentframe|getsource\w*|(extract|walk)_stack|linecache|(f|tb|gi|cr|ag)_(back|code|frame|globals|locals)"
+)
 # __healthCheck is a field of the Workflow SDK's public type QueuePayload.
 PRIVATE_IN_TYPESCRIPT = re.compile(
     r"""[."`](?!__hawser_|__healthCheck")_+[a-zA-Z]\w*|\.prototype\.\w+ = |\.stack\b|"branch:to:|"join:"""
@@ -39,7 +43,9 @@ def members(kind: ast.ClassDef) -> Iterator[str]:
         if isinstance(item, (ast.FunctionDef, ast.AsyncFunctionDef)):
             yield item.name
         elif isinstance(item, (ast.Assign, ast.AnnAssign)):
-            yield from map(ast.unparse, item.targets if isinstance(item, ast.Assign) else [item.target])
+            yield from map(
+                ast.unparse, item.targets if isinstance(item, ast.Assign) else [item.target]
+            )
 
 
 @functools.cache
@@ -79,7 +85,9 @@ def is_private_use(node: ast.AST, foreign: set[str]) -> bool:
         case ast.Attribute(value=owner, attr=name, ctx=use):
             if is_foreign(owner) and (PRIVATE.fullmatch(name) or not isinstance(use, ast.Load)):
                 return True
-            if re.fullmatch(r"vars\(.*\)\.update|inspect\.stack", ast.unparse(node)) or STACK.fullmatch(name):
+            if re.fullmatch(
+                r"vars\(.*\)\.update|inspect\.stack", ast.unparse(node)
+            ) or STACK.fullmatch(name):
                 return True
             return ast.unparse(owner) != "compat" and is_unknown(name)
         case ast.Call(func=ast.Name(id="setattr" | "delattr"), args=[owner, *_]):
@@ -89,29 +97,50 @@ def is_private_use(node: ast.AST, foreign: set[str]) -> bool:
         case ast.Constant(value=str(name)) | ast.keyword(arg=str(name)):
             return is_unknown(name)
     parts = [part for path, _ in imports(node) for part in path.split(".")]
-    return any(PRIVATE.fullmatch(part) or STACK.fullmatch(part) or "internal" in part for part in parts)
+    return any(
+        PRIVATE.fullmatch(part) or STACK.fullmatch(part) or "internal" in part for part in parts
+    )
 
 
 def own_base_methods(kind: ast.ClassDef, foreign: set[str]) -> list[ast.AST]:
     """Return each ``super().name`` in a class whose bases and name are Hawser's."""
     if any(re.split(r"\W", ast.unparse(base))[0] in foreign for base in kind.bases):
         return []
-    attributes = [node for node in ast.walk(kind) if isinstance(node, ast.Attribute) and node.attr in own_names()]
+    attributes = [
+        node
+        for node in ast.walk(kind)
+        if isinstance(node, ast.Attribute) and node.attr in own_names()
+    ]
     return [node for node in attributes if ast.unparse(node.value) == "super()"]
 
 
 def private_uses(source: str) -> list[str]:
     nodes, lines = list(ast.walk(ast.parse(source))), source.split("\n")
     foreign = {name for node in nodes for _, name in imports(node)}
-    inherited = {node for kind in nodes if isinstance(kind, ast.ClassDef) for node in own_base_methods(kind, foreign)}
-    numbers = {node.lineno for node in nodes if node not in inherited and is_private_use(node, foreign)}
-    return [f"{number}: {line.strip()}" for number, line in enumerate(lines, 1) if number in numbers or "method-assign" in line]
+    inherited = {
+        node
+        for kind in nodes
+        if isinstance(kind, ast.ClassDef)
+        for node in own_base_methods(kind, foreign)
+    }
+    numbers = {
+        node.lineno for node in nodes if node not in inherited and is_private_use(node, foreign)
+    }
+    return [
+        f"{number}: {line.strip()}"
+        for number, line in enumerate(lines, 1)
+        if number in numbers or "method-assign" in line
+    ]
 
 
 @pytest.mark.parametrize("adapter", [*ADAPTERS, "_adapters"])
 def test_private_parts_are_used_only_in_compat(adapter):
     files = [path for path in files_of(adapter) if path.name != "compat.py"]
-    uses = [f"{path.relative_to(SOURCE)}:{use}" for path in files for use in private_uses(path.read_text())]
+    uses = [
+        f"{path.relative_to(SOURCE)}:{use}"
+        for path in files
+        for use in private_uses(path.read_text())
+    ]
     assert not uses, "move these uses to the adapter's compat.py:\n" + "\n".join(uses)
 
 
@@ -141,13 +170,21 @@ def test_the_check_finds_each_kind_of_use(source):
     assert len(private_uses(source)) == 1
 
 
-@pytest.mark.parametrize("adapter", [name for name in ADAPTERS if (SOURCE / name / "compat.py").exists()])
+@pytest.mark.parametrize(
+    "adapter", [name for name in ADAPTERS if (SOURCE / name / "compat.py").exists()]
+)
 def test_the_tested_releases_are_the_pinned_ones(adapter):
     """A library with ``warns=False`` comes with a framework, and has no pin."""
-    lines = [line for line in (SOURCE / adapter / "compat.py").read_text().splitlines() if "warns=False" not in line]
+    lines = [
+        line
+        for line in (SOURCE / adapter / "compat.py").read_text().splitlines()
+        if "warns=False" not in line
+    ]
     tested = re.findall(r'Release\(\s*"[^"]+",\s*"([^"]+)",\s*"([^"]+)"', "\n".join(lines))
     assert tested
-    assert set(map("==".join, tested)) <= set((SDK / "python/tests/frameworks/requirements.txt").read_text().split())
+    assert set(map("==".join, tested)) <= set(
+        (SDK / "python/tests/frameworks/requirements.txt").read_text().split()
+    )
 
 
 @pytest.mark.parametrize("package", TYPESCRIPT)
@@ -157,4 +194,8 @@ def test_typescript_has_the_same_rules(package):
         pinned = json.loads((SDK / package / "package.json").read_text())["devDependencies"]
         tested = dict(map(str.split, re.search(r"// Tested with (.*)\.\n", compat)[1].split(", ")))
         assert tested.items() <= pinned.items()
-    assert not [f"{name}: {use}" for name, text in sources.items() for use in PRIVATE_IN_TYPESCRIPT.findall(text)]
+    assert not [
+        f"{name}: {use}"
+        for name, text in sources.items()
+        for use in PRIVATE_IN_TYPESCRIPT.findall(text)
+    ]

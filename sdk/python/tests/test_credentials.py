@@ -27,7 +27,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         subject = (self.connection.getpeercert() or {}).get("subject", ())
-        seen.append(f"{self.headers['Authorization']} of {dict(pair[0] for pair in subject).get('commonName')}")
+        seen.append(
+            f"{self.headers['Authorization']} of {dict(pair[0] for pair in subject).get('commonName')}"
+        )
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
@@ -60,7 +62,10 @@ def secure(tmp_path: Path) -> Iterator[str]:
 def test_proves_who_calls(secure: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     token, ca = tmp_path / "token", str(tmp_path / "ca.pem")
     token.write_text("hwt_one\n")
-    files = {"tls_client_cert": str(tmp_path / "ci.pem"), "tls_client_key": str(tmp_path / "ci-key.pem")}
+    files = {
+        "tls_client_cert": str(tmp_path / "ci.pem"),
+        "tls_client_key": str(tmp_path / "ci-key.pem"),
+    }
     with Hawser(secure, token_file=str(token), tls_ca=ca, **files) as given:  # type: ignore[arg-type]
         given.call("GET", "cluster")
         assert seen.pop() == "Bearer hwt_one of ci"
@@ -75,7 +80,11 @@ def test_proves_who_calls(secure: str, tmp_path: Path, monkeypatch: pytest.Monke
     seen.clear()
     (tmp_path / "hawser").mkdir()
     contexts = tmp_path / "hawser" / "contexts.json"
-    contexts.write_text(json.dumps({"use": "a", "contexts": {"a": {"url": secure, "tls_ca": ca, "token_file": str(token)}}}))
+    contexts.write_text(
+        json.dumps(
+            {"use": "a", "contexts": {"a": {"url": secure, "tls_ca": ca, "token_file": str(token)}}}
+        )
+    )
     contexts.chmod(0o600)
     for name in ("HAWSER_URL", "HAWSER_ENDPOINTS", "HAWSER_CONTEXT"):
         monkeypatch.delenv(name, raising=False)
@@ -102,7 +111,10 @@ def test_contexts_as_editors_save_them(tmp_path: Path, monkeypatch: pytest.Monke
     for encoding in ("utf-8-sig", "utf-16"):
         contexts.write_text(text, encoding)
         Hawser(context="Jörg").close()
-    for data, why in ((text.encode("cp1252"), "not UTF-8"), (b'{"use": "a", "use": "b"}', "duplicate key")):
+    for data, why in (
+        (text.encode("cp1252"), "not UTF-8"),
+        (b'{"use": "a", "use": "b"}', "duplicate key"),
+    ):
         contexts.write_bytes(data)
         with pytest.raises(Invalid, match=why):
             Hawser(context="Jörg")
@@ -127,7 +139,9 @@ def test_async_waits_over_tls_need_no_threads(secure, tmp_path, monkeypatch):
 
     def respond_when_all_wait(handler):
         together.wait()
-        handler.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{"messages": []}')
+        handler.wfile.write(
+            b'HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{"messages": []}'
+        )
 
     async def main():
         async with AsyncHawser(secure, tls_ca=str(tmp_path / "ca.pem"), timeout=120) as db:

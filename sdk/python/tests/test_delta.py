@@ -41,8 +41,14 @@ def save_delta(agent: Agent, base: bytes, new: bytes, delta: bytes) -> None:
     assert apply(base, delta) == new
     agent.save(base, overwrite=True)
     digest = base64.b64encode(hashlib.sha256(new).digest()).decode()
-    headers = {"Content-Type": CONTENT_TYPE, "Hawser-Content-Type": "text/plain", "Repr-Digest": f"sha-256=:{digest}:"}
-    agent._db.call("PUT", "state/" + agent.name, headers={**headers, "If-Match": f'"{agent.head}"'}, body=delta)
+    headers = {
+        "Content-Type": CONTENT_TYPE,
+        "Hawser-Content-Type": "text/plain",
+        "Repr-Digest": f"sha-256=:{digest}:",
+    }
+    agent._db.call(
+        "PUT", "state/" + agent.name, headers={**headers, "If-Match": f'"{agent.head}"'}, body=delta
+    )
     assert agent.load(as_=bytes) == new
 
 
@@ -59,12 +65,20 @@ def test_common_prefix_finds_the_first_difference() -> None:
     base = BASE[:2100]
     for at in range(len(base)):
         other = base[:at] + bytes([base[at] ^ (1 << at % 8)]) + base[at + 1 :]
-        assert common_prefix(base, other) == common_prefix(base, base[:at]) == common_prefix(base[:at], base) == at
+        assert (
+            common_prefix(base, other)
+            == common_prefix(base, base[:at])
+            == common_prefix(base[:at], base)
+            == at
+        )
 
 
 def test_wrong_hints_do_not_change_the_result() -> None:
     rng, new = random.Random(chosen_seed()), b"new" + BASE[:9000] + b"other" + BASE[9000:]
-    assert copies_at(BASE, new, [(0, 3), (100, 103), (9000, 9000), (9000, 9008)]) == [(0, 3, 9000), (9000, 9008, len(BASE) - 9000)]
+    assert copies_at(BASE, new, [(0, 3), (100, 103), (9000, 9000), (9000, 9008)]) == [
+        (0, 3, 9000),
+        (9000, 9008, len(BASE) - 9000),
+    ]
     for _ in range(100):
         offsets = [rng.randrange(len(BASE) + 500) for _ in range(rng.randrange(5))]
         hints = [(at, at + rng.choice([0, 3, 8])) for at in offsets]
@@ -79,7 +93,9 @@ def test_a_node_makes_the_state_of_any_delta(hawser: testing.Server, agent: Agen
     rng = random.Random(seed)
     found = 0
     for _ in range(40):
-        base = b"".join(rng.choice([b"ab", b"abc", rng.randbytes(40)]) * rng.randrange(30) for _ in range(20))
+        base = b"".join(
+            rng.choice([b"ab", b"abc", rng.randbytes(40)]) * rng.randrange(30) for _ in range(20)
+        )
         cuts = sorted(rng.randrange(len(base) + 1) for _ in range(2 * rng.randrange(1, 6)))
         kept = [base[i:j] for i, j in zip([0, *cuts[1::2]], [*cuts[::2], len(base)], strict=True)]
         new = rng.randbytes(rng.choice([0, 1, 50])).join(kept)
@@ -116,7 +132,9 @@ def test_a_save_sends_another_machine_what_differs(hawser: testing.Server, agent
     assert [v.content_type for v in agent.versions()] == ["application/json"] * 4
 
 
-def test_a_save_sends_the_whole_where_the_node_cannot_use_a_delta(hawser: testing.Server, agent: Agent) -> None:
+def test_a_save_sends_the_whole_where_the_node_cannot_use_a_delta(
+    hawser: testing.Server, agent: Agent
+) -> None:
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         client._transport.is_local = False
         mine = client.agent(agent.name)

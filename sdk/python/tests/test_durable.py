@@ -30,13 +30,19 @@ def status(hawser: testing.Server, run: str) -> str:
 
 
 def questions(hawser: testing.Server, run: str) -> list[str]:
-    return [text for text, asked in hawser.agent(f"runs/{run}").load()["questions"].items() if "answer" not in asked]
+    return [
+        text
+        for text, asked in hawser.agent(f"runs/{run}").load()["questions"].items()
+        if "answer" not in asked
+    ]
 
 
 def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: Outside) -> None:
     """Kill the worker that made the last call, at a random moment. HAWSER_KILLS sets the number of kills."""
     kills = int(os.environ.get("HAWSER_KILLS", "4"))
-    outside.hook = lambda _: time.sleep(random.uniform(0, 0.02))  # so that some kills hit a call in flight
+    outside.hook = lambda _: time.sleep(
+        random.uniform(0, 0.02)
+    )  # so that some kills hit a call in flight
     runs: dict[str, WorkflowFunction] = {}
     work = ("work", "orders", "--threads", "4", "--ttl", "1")
     workers = {worker.pid: worker for worker in (command(*work), command(*work))}
@@ -47,8 +53,12 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
                 workflow.start(run, 8)
                 runs[run] = workflow
             target = outside.calls.total() + random.randint(1, 25)
-            until(lambda target=target: outside.calls.total() >= target and outside.caller in workers)
-            time.sleep(random.uniform(0, 0.03))  # picks a random point of the run; waits for nothing
+            until(
+                lambda target=target: outside.calls.total() >= target and outside.caller in workers
+            )
+            time.sleep(
+                random.uniform(0, 0.03)
+            )  # picks a random point of the run; waits for nothing
             with workers.pop(outside.caller) as killed:
                 killed.kill()
             worker = command(*work)
@@ -58,13 +68,19 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
         for worker in workers.values():
             worker.kill()
             worker.communicate()
-    assert results == {run: 7 * (8 if workflow is orders.chain else 24) for run, workflow in runs.items()}
+    assert results == {
+        run: 7 * (8 if workflow is orders.chain else 24) for run, workflow in runs.items()
+    }
     assert outside.repeated == []
     again = outside.calls.total() - len(outside.calls)
-    print(f"{kills} kills, {len(runs)} runs, {len(outside.calls)} steps, {again} calls repeated that were not recorded")  # noqa: T201
+    print(  # noqa: T201
+        f"{kills} kills, {len(runs)} runs, {len(outside.calls)} steps, {again} calls repeated that were not recorded"
+    )  # noqa: RUF100, T201
 
 
-def test_a_stopped_worker_ends_its_step(hawser: testing.Server, outside: Outside, capfd: pytest.CaptureFixture[str]) -> None:
+def test_a_stopped_worker_ends_its_step(
+    hawser: testing.Server, outside: Outside, capfd: pytest.CaptureFixture[str]
+) -> None:
     def stop(_: str) -> None:
         os.kill(outside.caller, signal.SIGTERM)
         until(lambda: "accepting no new runs" in capfd.readouterr().err)
@@ -116,9 +132,17 @@ def test_a_person_says_what_became_of_a_step(hawser: testing.Server, outside: Ou
     with working(hawser, orders.order):
         until(lambda: status(hawser, "order-18") == "waiting")
         [question] = questions(hawser, "order-18")
-        assert question == "Step 'pay' began, and nobody knows whether it happened. Answer with its result, or: again"
+        assert (
+            question
+            == "Step 'pay' began, and nobody knows whether it happened. Answer with its result, or: again"
+        )
         durable.answer("order-18", 5, hawser=hawser)
-        until(lambda: questions(hawser, "order-18") == ["Ship order 18?"] and status(hawser, "order-18") == "waiting")
+        until(
+            lambda: (
+                questions(hawser, "order-18") == ["Ship order 18?"]
+                and status(hawser, "order-18") == "waiting"
+            )
+        )
         durable.answer("order-18", "yes", hawser=hawser)
         assert orders.order.result("order-18") == [5, 7]
     assert outside.calls["order-18/pay"] == 1
@@ -131,7 +155,9 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
     @durable.workflow
     def build(run: durable.Run) -> Any:
-        hull = run.step(plan["key"], lambda wood: made.append(wood) or f"{wood} {len(made)}", plan["wood"])
+        hull = run.step(
+            plan["key"], lambda wood: made.append(wood) or f"{wood} {len(made)}", plan["wood"]
+        )
         return [hull, run.ask(f"Is {hull} good?")]
 
     def asked(**change: str) -> str:
@@ -143,13 +169,19 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
     build.start("build", hawser=hawser)
     assert asked() == "Is oak 1 good?"
-    assert asked(wood="pine") == "Step 'hull' was recorded with other arguments. Keep its result, or run it again?"
+    assert (
+        asked(wood="pine")
+        == "Step 'hull' was recorded with other arguments. Keep its result, or run it again?"
+    )
     durable.answer("build", "keep", question="Step", hawser=hawser)
     assert asked() == "Is oak 1 good?"
     assert asked(wood="elm").startswith("Step 'hull'")
     durable.answer("build", "again", question="Step", hawser=hawser)
     assert asked() == "Is elm 2 good?"
-    assert asked(key="body") == "The program has changed: it runs step 'body', and has not come to 'hull'. Continue?"
+    assert (
+        asked(key="body")
+        == "The program has changed: it runs step 'body', and has not come to 'hull'. Continue?"
+    )
     durable.answer("build", "continue", question="The program", hawser=hawser)
     assert asked() == "Is elm 3 good?"
     assert made == ["oak", "elm", "elm"]
@@ -157,7 +189,11 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
 
 def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
     """The run waits for an unavailable service. Other errors need a person, or another call of run."""
-    errors: list[BaseException] = [ConnectionError(), SystemExit("bad luck"), ValueError("bad luck")]
+    errors: list[BaseException] = [
+        ConnectionError(),
+        SystemExit("bad luck"),
+        ValueError("bad luck"),
+    ]
     made: list[int] = []
 
     def call() -> str:
@@ -173,7 +209,9 @@ def test_a_failed_run_is_tried_again(hawser: testing.Server) -> None:
     with working(hawser, unlucky):
         unlucky.start("unlucky", hawser=hawser)
         until(lambda: status(hawser, "unlucky") == "waiting")
-        assert questions(hawser, "unlucky") == ["The run has failed: SystemExit: bad luck. Try it again?"]
+        assert questions(hawser, "unlucky") == [
+            "The run has failed: SystemExit: bad luck. Try it again?"
+        ]
         with pytest.raises(ValueError, match="bad luck"):
             unlucky.run("unlucky", hawser=hawser)
         durable.answer("unlucky", "again", hawser=hawser)
@@ -236,7 +274,9 @@ def test_refuses_what_it_cannot_do(hawser: testing.Server) -> None:
         asyncio.run(stop_the_loop())
 
 
-def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> None:
+def test_the_guide_runs(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path
+) -> None:
     """Run the guide's commands, with the worker in a separate process."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
@@ -263,5 +303,14 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
         finally:
             worker.kill()
     assert mine.load()["result"] == "parcel 17"
-    assert told == ['"parcel 17"\n', "run 'order-17' of orders:order is done\n", "order-17\torder\tdone\t\n", "", ""]
-    assert (durable.status("order-18").state, durable.status("order-18").reason) == ("cancelled", "mistake")
+    assert told == [
+        '"parcel 17"\n',
+        "run 'order-17' of orders:order is done\n",
+        "order-17\torder\tdone\t\n",
+        "",
+        "",
+    ]
+    assert (durable.status("order-18").state, durable.status("order-18").reason) == (
+        "cancelled",
+        "mistake",
+    )

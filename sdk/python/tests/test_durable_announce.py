@@ -49,7 +49,12 @@ def test_replays_repeat_no_announcement(db, each_format):
 @pytest.mark.parametrize("data", ["x" * 70_000, float("nan")], ids=["large", "nan"])
 def test_data_that_cannot_be_streamed_is_omitted(db, data):
     question, answer, *_ = finish(db, shipping(data, stream_questions=True))
-    assert question == {"type": "question", "id": answer["id"], "question": "Ship?", "incomplete": True}
+    assert question == {
+        "type": "question",
+        "id": answer["id"],
+        "question": "Ship?",
+        "incomplete": True,
+    }
 
 
 def test_a_withdrawn_question_is_reset(db):

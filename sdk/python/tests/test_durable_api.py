@@ -65,7 +65,11 @@ def test_identical_parallel_calls_are_recorded_each_and_replayed_in_their_places
 
     @durable.workflow
     async def research(run):
-        seen.append(await asyncio.gather(*(search("ropes", limit=3, timeout="mine") for _ in range(4)), search(topic="knots")))
+        seen.append(
+            await asyncio.gather(
+                *(search("ropes", limit=3, timeout="mine") for _ in range(4)), search(topic="knots")
+            )
+        )
         return await run.ask("Publish?")
 
     advance(db, research, "a")
@@ -87,7 +91,9 @@ def test_decorated_steps_in_a_thread_pool_are_recorded(db):
 
 
 @pytest.mark.usefixtures("impatient")
-@pytest.mark.parametrize(("answer", "result", "made"), [("keep", ["a", "b"], "ab"), ("again", ["c", "b"], "abc")])
+@pytest.mark.parametrize(
+    ("answer", "result", "made"), [("keep", ["a", "b"], "ab"), ("again", ["c", "b"], "abc")]
+)
 def test_changed_arguments_of_a_decorated_step_ask_a_person(db, answer, result, made):
     first = ["a"]
 
@@ -214,7 +220,12 @@ def test_a_step_gets_the_keywords_that_run_step_does_not_own(db):
 
     @durable.workflow
     def chat(run):
-        return [run.step("ask", lambda model, client: model, model=model[0], client=object(), retries=1), run.ask("Good?")]
+        return [
+            run.step(
+                "ask", lambda model, client: model, model=model[0], client=object(), retries=1
+            ),
+            run.ask("Good?"),
+        ]
 
     assert [*advance(db, chat, "b").questions] == ["Good?"]
     durable.answer("b", "yes")
@@ -242,7 +253,10 @@ def test_awaitable_forms_leave_the_loop_free(db):
     async def application():
         async with AsyncHawser() as client:
             handle = await research.start_async("research-7", "ropes", hawser=client)
-            abandoned, result = asyncio.ensure_future(handle.result()), asyncio.ensure_future(handle.result())
+            abandoned, result = (
+                asyncio.ensure_future(handle.result()),
+                asyncio.ensure_future(handle.result()),
+            )
             while not (await handle.status()).questions:
                 await asyncio.sleep(0.02)
             abandoned.cancel()
@@ -272,20 +286,34 @@ def test_run_async_uses_the_callers_loop_and_leaves_the_run_when_cancelled(db):
 
 def test_every_blocking_call_has_an_awaitable_form_with_the_same_parameters():
     def parameters(function):
-        return [(p.name, p.kind, p.default) for p in inspect.signature(function).parameters.values()]
+        return [
+            (p.name, p.kind, p.default) for p in inspect.signature(function).parameters.values()
+        ]
 
     def methods(kind):
-        return {name: member for name, member in inspect.getmembers(kind, inspect.isfunction) if not name.startswith("_")}
+        return {
+            name: member
+            for name, member in inspect.getmembers(kind, inspect.isfunction)
+            if not name.startswith("_")
+        }
 
     functions = {name: getattr(durable, name) for name in durable.__all__ if name.islower()}
-    for found, without_io in [(functions, {"step", "workflow"}), (methods(durable.WorkflowFunction), {"every", "with_tags"})]:
+    for found, without_io in [
+        (functions, {"step", "workflow"}),
+        (methods(durable.WorkflowFunction), {"every", "with_tags"}),
+    ]:
         blocking = {name for name in found if not name.endswith("_async")} - without_io
         assert found.keys() - without_io == blocking | {name + "_async" for name in blocking}
         for name in blocking:
             awaitable = found[name + "_async"]
-            assert inspect.iscoroutinefunction(awaitable) or inspect.isasyncgenfunction(awaitable), name
+            assert inspect.iscoroutinefunction(awaitable) or inspect.isasyncgenfunction(
+                awaitable
+            ), name
             assert parameters(awaitable) == parameters(found[name]), name
-    for blocking, awaitable in [(durable.Run, durable.AsyncRun), (durable.RunHandle, durable.AsyncRunHandle)]:
+    for blocking, awaitable in [
+        (durable.Run, durable.AsyncRun),
+        (durable.RunHandle, durable.AsyncRunHandle),
+    ]:
         assert {name: parameters(f) for name, f in methods(blocking).items()} == {
             name: parameters(f) for name, f in methods(awaitable).items()
         }
@@ -363,13 +391,19 @@ def test_a_final_error_is_not_retried(db, error, retries):
         raise error
 
     with pytest.raises(type(error)):
-        advance(db, durable.workflow(lambda run: run.step("charge", charge, retries=retries, pause=0)), "a")
+        advance(
+            db,
+            durable.workflow(lambda run: run.step("charge", charge, retries=retries, pause=0)),
+            "a",
+        )
     assert calls == ["charge"]
 
 
 def test_a_retry_waits_as_long_as_the_service_asks(db):
     def ask():
-        raise urllib.error.HTTPError("http://model.test", 429, "Too Many Requests", {"Retry-After": "900"}, None)
+        raise urllib.error.HTTPError(
+            "http://model.test", 429, "Too Many Requests", {"Retry-After": "900"}, None
+        )
 
     before = time.time()
     status = advance(db, durable.workflow(lambda run: run.step("ask", ask)), "a")
@@ -389,8 +423,16 @@ def test_commands_for_all_runs_below_a_prefix(db):
     with working(db, mail):
         for run in ("mail/1", "mail/2", "mail/asks", "mailbox"):
             mail.start(run, run.endswith("asks"))
-        until(lambda: [run.state for run in durable.list()].count("failed") == 3 and durable.status("mail/asks").questions)
-        assert [line.split("\t")[::2] for line in output(command("list", "mail", "--state", "failed")).splitlines()[::2]] == [
+        until(
+            lambda: (
+                [run.state for run in durable.list()].count("failed") == 3
+                and durable.status("mail/asks").questions
+            )
+        )
+        assert [
+            line.split("\t")[::2]
+            for line in output(command("list", "mail", "--state", "failed")).splitlines()[::2]
+        ] == [
             ["mail/1", "failed"],
             ["mail/2", "failed"],
         ]
@@ -410,7 +452,11 @@ def test_a_run_of_a_later_format_is_not_changed(db):
     advance(db, job, "a")
     with db.agent("runs/a").claim() as own:
         head = own.save({**own.load(), "format": 99}, labels=own.show().version.labels).number
-    for change in (lambda: durable.answer("a", "yes"), lambda: durable.cancel("a"), in_thread(job.run, "a").result):
+    for change in (
+        lambda: durable.answer("a", "yes"),
+        lambda: durable.cancel("a"),
+        in_thread(job.run, "a").result,
+    ):
         with pytest.raises(Invalid, match="upgrade hawserdb"):
             change()
     assert db.agent("runs/a").show().head == head
@@ -420,7 +466,12 @@ def test_the_guide_runs(db, capsys):
     guide = (pathlib.Path(__file__).parents[3] / "docs/reference/durable.md").read_text()
     decorated, cleanup, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     definitions, application = decorated.split("handle = ")
-    names = {"durable": durable, "__name__": "guide", "reserve": lambda: "room 7", "release": calls.append}
+    names = {
+        "durable": durable,
+        "__name__": "guide",
+        "reserve": lambda: "room 7",
+        "release": calls.append,
+    }
     exec(definitions + cleanup, names)
     with working(db, names["research"], names["booking"]):
         code = compile("handle = " + application, "guide", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
@@ -452,7 +503,8 @@ def test_a_retry_keeps_a_change_to_the_context_that_the_failed_step_had_recorded
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
             steps = [
-                pool.submit(TrackedStep(run, f.__name__, context=context).call, f.__name__, f, ()) for f in (reserve, discount)
+                pool.submit(TrackedStep(run, f.__name__, context=context).call, f.__name__, f, ())
+                for f in (reserve, discount)
             ]
             steps[0].add_done_callback(lambda _: failed.set())
         return [step.result() for step in steps] and context

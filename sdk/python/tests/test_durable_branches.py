@@ -85,7 +85,9 @@ async def in_group(function):
 """
 BEGIN = "in_thread, in_task = billing(run)"
 GATHER = "await asyncio.gather(*map(in_task, 'abc'))"
-NEEDS_GROUPS = pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
+NEEDS_GROUPS = pytest.mark.skipif(
+    not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups"
+)
 
 
 def begin(program, expression, *, top=TOP):
@@ -116,7 +118,13 @@ def test_each_branch_gets_its_own_results(program, expression, caplog):
 
 
 def test_the_branches_inside_a_step_get_their_own_results(program):
-    lines = BEGIN, "async def turn():", f"    SEEN.append({GATHER})", "    await run.ask('Done?')", "await run.step('turn', turn)"
+    lines = (
+        BEGIN,
+        "async def turn():",
+        f"    SEEN.append({GATHER})",
+        "    await run.ask('Done?')",
+        "await run.step('turn', turn)",
+    )
     assert program.deploy(*lines, "return SEEN", top=f"{TOP}\nSEEN = []") == "Done?"
     first, replayed = program.answer("yes")
     assert (replayed, len(calls)) == (first, 3)
@@ -165,7 +173,10 @@ async def branch(run, delay):
         await asyncio.sleep(0)
     return {operation}
 """
-    lines = "SEEN.append(await asyncio.gather(*(branch(run, delay) for delay in ((5, 0) if SEEN else (0, 5)))))", WAIT
+    lines = (
+        "SEEN.append(await asyncio.gather(*(branch(run, delay) for delay in ((5, 0) if SEEN else (0, 5)))))",
+        WAIT,
+    )
     program.deploy(*lines, "return SEEN", top=top)
     for value in ("first", "second"):
         if questions := [*durable.status("a").questions]:
@@ -204,7 +215,10 @@ def test_equal_calls_of_consecutive_tasks_keep_their_order_if_a_deploy_shifts_th
 
 def test_distinct_calls_keep_their_results_if_the_input_has_another_order(program):
     lines = "found = await asyncio.gather(*map(fetch, ORDERS.pop()))", WAIT, "return found"
-    program.deploy(*lines, top="ORDERS = ['cba', 'abc']\n@durable.step\nasync def fetch(name):\n    return note(name)")
+    program.deploy(
+        *lines,
+        top="ORDERS = ['cba', 'abc']\n@durable.step\nasync def fetch(name):\n    return note(name)",
+    )
     assert (program.go(days=901), sorted(calls)) == ([*"cba"], [*"abc"])
 
 
@@ -219,15 +233,22 @@ def test_distinct_calls_keep_their_results_if_the_input_has_another_order(progra
 )
 def test_equal_calls_of_unnumbered_branches_warn_and_ask(program, expression, caplog):
     begin(program, expression)
-    assert re.search(r"ruled\.py:\d+: parallel branches make equal calls of '\w+_key'.*key=", caplog.text)
+    assert re.search(
+        r"ruled\.py:\d+: parallel branches make equal calls of '\w+_key'.*key=", caplog.text
+    )
     assert "may get each other's results" in program.go(days=901)
     program.answer("continue")  # the run then ends, or asks about a charge with another key
     assert len(calls) == 3
 
 
-@pytest.mark.parametrize(("operation", "name"), [("run.ask('Approve?')", "Approve?"), ("run.receive()", "(receive)")])
+@pytest.mark.parametrize(
+    ("operation", "name"), [("run.ask('Approve?')", "Approve?"), ("run.receive()", "(receive)")]
+)
 def test_equal_questions_and_receives_of_unnumbered_branches_warn(program, operation, name, caplog):
-    lines = f"async def decide(): return await {operation}", "for each in asyncio.as_completed({decide(), decide()}): await each"
+    lines = (
+        f"async def decide(): return await {operation}",
+        "for each in asyncio.as_completed({decide(), decide()}): await each",
+    )
     program.deploy(*lines)
     assert f"parallel branches make equal calls of {name!r}" in caplog.text
 
@@ -238,10 +259,17 @@ def test_unnumbered_branches_need_no_person_for_distinct_calls(program, caplog):
     assert "cannot tell" not in caplog.text
 
 
-@pytest.mark.parametrize("charge", ["await pay(order, random.random())", "durable.step(note_key)(order, random.random())"])
+@pytest.mark.parametrize(
+    "charge",
+    ["await pay(order, random.random())", "durable.step(note_key)(order, random.random())"],
+)
 def test_a_call_with_other_arguments_does_not_run_while_tasks_are_queued(program, charge):
     top = "def note_key(order, key): return note(order)\n@durable.step\nasync def pay(order, key): return note(order)"
-    lines = "slots = asyncio.Semaphore(2)", "async def bill(order):", f"    async with slots: {charge}"
+    lines = (
+        "slots = asyncio.Semaphore(2)",
+        "async def bill(order):",
+        f"    async with slots: {charge}",
+    )
     program.deploy(*lines, "await asyncio.gather(*map(bill, 'abcd'))", WAIT, top=top)
     assert "was recorded with other arguments" in program.go(days=901)
     assert sorted(calls) == [*"abcd"]

@@ -36,7 +36,12 @@ def routes(monkeypatch):
 
 def save_together(db, monkeypatch, agents, intercept=lambda path, send: send()):
     """Save agents while another save is in flight, and return the futures of their saves."""
-    batcher, call, is_blocked, release = _batch.SaveBatcher(db), Hawser.call, threading.Event(), threading.Event()
+    batcher, call, is_blocked, release = (
+        _batch.SaveBatcher(db),
+        Hawser.call,
+        threading.Event(),
+        threading.Event(),
+    )
 
     def blocking(self, method, path, **options):
         if path == "state/first":
@@ -79,7 +84,9 @@ def test_a_lost_response_saves_nothing_twice(db, monkeypatch, recovers):
         return send()
 
     for save in save_together(db, monkeypatch, [db.agent(name) for name in "ab"], intercept):
-        assert save.result().number == 1 if recovers else isinstance(save.exception(), OutcomeUnknown)
+        assert (
+            save.result().number == 1 if recovers else isinstance(save.exception(), OutcomeUnknown)
+        )
     assert [db.agent(name).show().head for name in "ab"] == [1, 1]
 
 
@@ -105,7 +112,11 @@ def test_a_run_needs_one_save_for_each_step_and_one_at_each_end(db, routes):
         routes.clear()
         assert job.start("a", hawser=db).result() == [0] * 10
         used = [route for route in routes if route != "queues"]
-    assert (used.count("wait"), used.count("state") + used.count("append"), len(used)) == (1, 12, 13)
+    assert (used.count("wait"), used.count("state") + used.count("append"), len(used)) == (
+        1,
+        12,
+        13,
+    )
     assert (db.agent("runs/a").show().head, durable.status("a").owner) == (12, "")
 
 
@@ -153,7 +164,11 @@ def test_starting_a_run_again_is_not_recorded_as_a_refused_write(db):
     with db.agent("runs/a").claim():
         job.start("a")
     assert "refused" not in str(
-        [m for m in db._transport.call("GET", "cluster/history").json()["moments"] if db.namespace in str(m)]
+        [
+            m
+            for m in db._transport.call("GET", "cluster/history").json()["moments"]
+            if db.namespace in str(m)
+        ]
     )
 
 

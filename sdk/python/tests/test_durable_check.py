@@ -22,7 +22,10 @@ DAY = 86400
 
 
 def findings(db, *workflows):
-    return [found[2:] for found in sorted(check.Checker(db, "shop", workflows).check(check.unfinished(db)))]
+    return [
+        found[2:]
+        for found in sorted(check.Checker(db, "shop", workflows).check(check.unfinished(db)))
+    ]
 
 
 def shop(operations, calls, is_async):
@@ -34,12 +37,17 @@ def shop(operations, calls, is_async):
             raise KeyError("total")
         if key in ("sleep", "ask", "stream"):
             return getattr(run, key)(argument or DAY)
-        return run.step(key, lambda text: calls.append(text), argument or key, once=key in ("pay", "charge"))
+        return run.step(
+            key, lambda text: calls.append(text), argument or key, once=key in ("pay", "charge")
+        )
 
     async def coroutine(run):
         return [await perform(run, word) for word in operations.split()]
 
-    return durable.workflow(coroutine if is_async else lambda run: [perform(run, w) for w in operations.split()], name="shop:order")
+    return durable.workflow(
+        coroutine if is_async else lambda run: [perform(run, w) for w in operations.split()],
+        name="shop:order",
+    )
 
 
 CHANGES = {
@@ -47,10 +55,19 @@ CHANGES = {
     "hold pay stream=hello ask=Ship?": (check.CONTINUES, ""),
     "pay ask=Ship?": (check.CONTINUES, "the code has not reached 'hold'"),
     "hold audit pay ask=Ship?": (check.ADDED, "'audit' is new, and precedes or replaces 'pay'"),
-    "hold pay sleep ask=Ship?": (check.ADDED, "'(sleep 1)' is new, and precedes or replaces 'Ship?'"),
+    "hold pay sleep ask=Ship?": (
+        check.ADDED,
+        "'(sleep 1)' is new, and precedes or replaces 'Ship?'",
+    ),
     "hold pay ask=Send?": (check.ADDED, "'Send?' is new, and precedes or replaces 'Ship?'"),
-    "hold pay=2": (check.ASKS, "Step 'pay' was recorded with other arguments. Keep its result, or run it again?"),
-    "hold charge": (check.ASKS, "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?"),
+    "hold pay=2": (
+        check.ASKS,
+        "Step 'pay' was recorded with other arguments. Keep its result, or run it again?",
+    ),
+    "hold charge": (
+        check.ASKS,
+        "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?",
+    ),
     "hold bug": (check.FAILS, "KeyError: 'total'"),
 }
 
@@ -67,7 +84,10 @@ def test_each_change_gets_its_verdict_from_reads_alone(db, monkeypatch, is_async
 
 def test_a_run_of_an_earlier_release_follows_its_own_rules(db, format_3):
     advance(db, shop("hold pay sleep", [], False), "r")
-    verdicts = [findings(db, shop(code, [], False))[0][0] for code in ("hold pay sleep", "hold charge", "hold pay=2")]
+    verdicts = [
+        findings(db, shop(code, [], False))[0][0]
+        for code in ("hold pay sleep", "hold charge", "hold pay=2")
+    ]
     assert verdicts == [check.CONTINUES, check.ASKS, check.ASKS]
 
 
@@ -80,7 +100,9 @@ def test_a_waiting_branch_does_not_hide_a_change_in_another_branch(db):
             await run.step("hold", int)
             await run.step("pay", int, amount)
 
-        await asyncio.gather(asyncio.wait_for(run.sleep(DAY), 2 * DAY), pay(), return_exceptions=True)
+        await asyncio.gather(
+            asyncio.wait_for(run.sleep(DAY), 2 * DAY), pay(), return_exceptions=True
+        )
 
     advance(db, order, "r")
     assert findings(db, order) == [(check.CONTINUES, "")]
@@ -89,7 +111,9 @@ def test_a_waiting_branch_does_not_hide_a_change_in_another_branch(db):
 
 
 def test_a_question_inside_a_step_counts_only_while_that_step_is_unfinished(db):
-    order = durable.workflow(lambda run: [run.step("turn", lambda: run.ask("Pay?")), run.sleep(DAY)])
+    order = durable.workflow(
+        lambda run: [run.step("turn", lambda: run.ask("Pay?")), run.sleep(DAY)]
+    )
     advance(db, order, "r")
     assert findings(db, order)[0][0] == check.UNCHECKED
     durable.answer("r", "yes")
@@ -99,7 +123,9 @@ def test_a_question_inside_a_step_counts_only_while_that_step_is_unfinished(db):
 
 def test_a_step_that_a_worker_is_running_is_no_question(db):
     began, checked = threading.Event(), threading.Event()
-    order = durable.workflow(lambda run: run.step("pay", lambda: began.set() or checked.wait(120), once=True))
+    order = durable.workflow(
+        lambda run: run.step("pay", lambda: began.set() or checked.wait(120), once=True)
+    )
     with working(db, order):
         handle = order.start("r")
         assert began.wait(120)
@@ -149,7 +175,9 @@ def test_a_replay_that_hangs_ends_the_check(db, monkeypatch):
 
 
 def test_processes_share_many_runs(db, monkeypatch, tmp_path):
-    (tmp_path / "many.py").write_text("from hawserdb import durable\n@durable.workflow\ndef order(run, number): 1 / number")
+    (tmp_path / "many.py").write_text(
+        "from hawserdb import durable\n@durable.workflow\ndef order(run, number): 1 / number"
+    )
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(check, "BATCH", 2)
     for number in range(5):
@@ -160,11 +188,20 @@ def test_processes_share_many_runs(db, monkeypatch, tmp_path):
 
 def test_the_command_needs_only_the_role_read(tmp_path):
     def command(operations):
-        (tmp_path / "shop.py").write_text(f"from hawserdb import durable\n@durable.workflow\ndef order(run): {operations}")
+        (tmp_path / "shop.py").write_text(
+            f"from hawserdb import durable\n@durable.workflow\ndef order(run): {operations}"
+        )
         path = os.pathsep.join(map(os.path.abspath, sys.path))
-        env = {**os.environ, "HAWSER_URL": node.url, "HAWSER_TOKEN": tokens["read"], "PYTHONPATH": path}
+        env = {
+            **os.environ,
+            "HAWSER_URL": node.url,
+            "HAWSER_TOKEN": tokens["read"],
+            "PYTHONPATH": path,
+        }
         words = [sys.executable, "-B", "-m", "hawserdb.durable", "check", "shop"]
-        ended = subprocess.run(words, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=120, check=False)
+        ended = subprocess.run(
+            words, cwd=tmp_path, env=env, capture_output=True, text=True, timeout=120, check=False
+        )
         assert "runs in namespace 'default': 5" in ended.stderr
         return ended.returncode, ended.stdout.splitlines()
 
@@ -174,10 +211,14 @@ def test_the_command_needs_only_the_role_read(tmp_path):
             advance(node, shop("pay ask=Ship?", [], False), f"order-{number}")
         tokens = {}
         for role in ("admin", "read"):
-            tokens[role] = node._transport.call("POST", "access/tokens", body=json.dumps({"identity": role}).encode()).json()[
-                "token"
-            ]
-            rule = {"identity": role, "role": role, **({"namespace": "default", "prefix": "runs"} if role == "read" else {})}
+            tokens[role] = node._transport.call(
+                "POST", "access/tokens", body=json.dumps({"identity": role}).encode()
+            ).json()["token"]
+            rule = {
+                "identity": role,
+                "role": role,
+                **({"namespace": "default", "prefix": "runs"} if role == "read" else {}),
+            }
             node._transport.call("PUT", "access/rules", body=json.dumps(rule).encode())
         with Hawser(token=tokens["admin"]) as admin, Hawser(token=tokens["read"]) as reader:
             admin._transport.call("PUT", "access/enforced", body=b'{"enforced": true}')
@@ -187,4 +228,8 @@ def test_the_command_needs_only_the_role_read(tmp_path):
         unchanged = command("run.step('pay', print, 'pay'), run.ask('Ship?')")
         assert unchanged == (0, ["continues: 5", "runs an added step: 0", "asks: 0", "fails: 0"])
         code, lines = command("run.step('pay', print, 2)")
-        assert (code, lines[2], lines[4].strip()) == (1, "asks: 5", "order-0, order-1, order-2 and 2 more")
+        assert (code, lines[2], lines[4].strip()) == (
+            1,
+            "asks: 5",
+            "order-0, order-1, order-2 and 2 more",
+        )

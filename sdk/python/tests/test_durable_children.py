@@ -75,7 +75,11 @@ async def gathering(run):
 @pytest.mark.parametrize("parent", [spawning, pooled, gathering], ids=lambda parent: parent.name)
 def test_children_start_in_parallel_and_once_and_keep_their_types(db, parent):
     status = advance(db, parent, "a")
-    assert (status.state, status.wakes_at, states("a")) == ("sleeping", None, ["sleeping", "open", "open", "open"])
+    assert (status.state, status.wakes_at, states("a")) == (
+        "sleeping",
+        None,
+        ["sleeping", "open", "open", "open"],
+    )
     assert "waits for run 'a/price-" in str(status)
     expected = [Price(decimal.Decimal(amount)) for amount in ("0.1", "0.1", "0.2")]
     with working(db, parent, price, threads=1):
@@ -92,7 +96,11 @@ def test_a_crash_after_the_start_of_a_child_starts_no_second_child(db, monkeypat
         raise KeyboardInterrupt
 
     caller.start("a")
-    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt), db.agent("runs/a").claim(ttl=60) as own:
+    with (
+        monkeypatch.context() as patch,
+        pytest.raises(KeyboardInterrupt),
+        db.agent("runs/a").claim(ttl=60) as own,
+    ):
         patch.setattr(WorkflowFunction, "_create", create_and_die)
         caller._continue(own)
     assert (advance(db, caller, "a").state, len(children("a"))) == ("sleeping", 1)
@@ -113,14 +121,18 @@ def test_a_retry_of_the_parent_continues_a_failed_child(db):
 
     parent = durable.workflow(lambda run: run.call(order))
     with working(db, parent, order):
-        with pytest.raises(durable.RunFailed, match=r"run 'a/order-\w+' has failed: ValueError: no stock"):
+        with pytest.raises(
+            durable.RunFailed, match=r"run 'a/order-\w+' has failed: ValueError: no stock"
+        ):
             parent.start("a").result(timeout=120)
         durable.retry("a")
         assert (durable.result("a", timeout=120), paid, len(children("a"))) == ("shipped", [1], 1)
 
 
 @pytest.mark.parametrize(("end", "error"), [("cancel", "was cancelled"), ("delete", "was deleted")])
-def test_a_child_that_is_cancelled_or_deleted_fails_the_parent_and_a_retry_replaces_it(db, monkeypatch, end, error):
+def test_a_child_that_is_cancelled_or_deleted_fails_the_parent_and_a_retry_replaces_it(
+    db, monkeypatch, end, error
+):
     monkeypatch.setattr(mailbox, "MIN_POLL", 1.5 if end == "delete" else 3600)
     advance(db, caller, "a")
     [first] = children("a")
@@ -154,7 +166,11 @@ def test_retention_keeps_a_finished_child_until_its_parent_ends(db, end):
 
     def start_scan(milliseconds):
         """Change the policy, which starts a retention scan. The scan deletes its runs in any order."""
-        db.set_retention("runs", keep_all=True, expire_finished_after=datetime.timedelta(milliseconds=milliseconds))
+        db.set_retention(
+            "runs",
+            keep_all=True,
+            expire_finished_after=datetime.timedelta(milliseconds=milliseconds),
+        )
 
     advance(db, slow, "a")
     price.run(children("a")[0], 1)
@@ -184,12 +200,16 @@ def test_a_child_ends_although_its_parent_is_deleted(db):
 def test_a_parent_with_a_full_inbox_gets_its_result_and_all_messages(db, monkeypatch, caplog):
     monkeypatch.setattr(mailbox, "MIN_POLL", 1.5)
     monkeypatch.setattr("hawserdb.durable.journal.MAX_BUFFERED", 2)
-    parent = durable.workflow(lambda run: [run.call(price, 1).amount, *(run.receive() for _ in range(5))])
+    parent = durable.workflow(
+        lambda run: [run.call(price, 1).amount, *(run.receive() for _ in range(5))]
+    )
     save = Agent._save_encoded
 
     def refuse_notices(self, *args, **options):
         if options.get("messages") and options["messages"].send:
-            raise from_problem({"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"})
+            raise from_problem(
+                {"code": "overloaded", "retry": "backoff", "reason_code": "inbox_full"}
+            )
         return save(self, *args, **options)
 
     monkeypatch.setattr(Agent, "_save_encoded", refuse_notices)
@@ -243,7 +263,9 @@ def test_a_child_that_starts_during_the_cancellation_runs_no_step(db, monkeypatc
     made, create = [], WorkflowFunction._create
     child = durable.workflow(name="child")(lambda run: run.step("mail", made.append, 1))
     parent = durable.workflow(lambda run: run.call(child))
-    monkeypatch.setattr(child, "_create", lambda *args: (durable.cancel("a"), create(child, *args))[1])
+    monkeypatch.setattr(
+        child, "_create", lambda *args: (durable.cancel("a"), create(child, *args))[1]
+    )
     advance(db, parent, "a")
     with working(db, child):
         until(lambda: states("a") == ["cancelled"] * 2)
@@ -307,7 +329,9 @@ def test_runs_that_wait_for_other_runs_inside_a_step_do_not_deadlock_a_worker(db
         if how == "call":
             return run.step("tool", lambda: run.call(price, 10)).amount
         run.step("start", price.start, f"{run.id}/price", 10)
-        return run.step("wait", price.result if how == "result" else in_pool, f"{run.id}/price").amount
+        return run.step(
+            "wait", price.result if how == "result" else in_pool, f"{run.id}/price"
+        ).amount
 
     handles = [report.start(f"report-{number}") for number in range(3)]
     with working(db, report, price, threads=1):

@@ -37,7 +37,10 @@ def test_cleanup_steps_run_once_in_reverse_order_and_no_other_step_begins(db):
     for _ in range(2):
         with pytest.raises(durable.RunCancelled, match="too dear"):
             advance(db, booking, "a")
-    assert (durable.status("a").state, calls) == ("cancelled", ["room", "car", "table", "no car", "no room"])
+    assert (durable.status("a").state, calls) == (
+        "cancelled",
+        ["room", "car", "table", "no car", "no room"],
+    )
 
 
 def test_a_run_that_ends_normally_does_not_clean_up(db):
@@ -117,7 +120,9 @@ def test_a_changed_program_does_not_skip_the_cleanup_silently(db, monkeypatch):
     advance(db, booking, "a")
     durable.cancel("a")
     keys.insert(0, "audit")
-    assert "has not come to 'reserve', so the cleanup may be incomplete" in str(advance(db, booking, "a"))
+    assert "has not come to 'reserve', so the cleanup may be incomplete" in str(
+        advance(db, booking, "a")
+    )
     del keys[0]
     with pytest.raises(durable.RunCancelled):
         advance(db, booking, "a")

@@ -22,7 +22,8 @@ pytestmark = pytest.mark.usefixtures("each_format")
 DAY = 86_400
 OLD = dataclasses.make_dataclass("Order", ["item"])
 NEW = dataclasses.make_dataclass(
-    "Order", ["item", ("currency", str, "EUR"), ("tags", list, dataclasses.field(default_factory=list))]
+    "Order",
+    ["item", ("currency", str, "EUR"), ("tags", list, dataclasses.field(default_factory=list))],
 )
 
 
@@ -35,7 +36,10 @@ def execute(db, monkeypatch):
         workflow = durable.workflow(function, name="order")
         workflow.start("r")
         with db.agent("runs/r").claim(ttl=60) as own, contextlib.suppress(Stopped):
-            workflow._continue(own, lambda execution: setattr(execution, "clock", Clock(db._clock, skips=skip_time)))
+            workflow._continue(
+                own,
+                lambda execution: setattr(execution, "clock", Clock(db._clock, skips=skip_time)),
+            )
         return durable.status("r")
 
     return execute
@@ -67,7 +71,9 @@ def test_old_code_asks_if_more_than_default_values_differ(execute, order):
 
 def test_a_fingerprint_calls_no_default_factory():
     numbers = itertools.count()
-    ticket = dataclasses.make_dataclass("Ticket", [("number", int, dataclasses.field(default_factory=numbers.__next__))])
+    ticket = dataclasses.make_dataclass(
+        "Ticket", [("number", int, dataclasses.field(default_factory=numbers.__next__))]
+    )
     Values(keep_subclasses=True).fingerprint([ticket()])
     assert next(numbers) == 1
 

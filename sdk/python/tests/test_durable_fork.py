@@ -48,4 +48,6 @@ def test_a_step_in_a_forked_pool_is_an_ordinary_call(db, tmp_path, where):
     (tmp_path / "forking.py").write_text(FORKING)
     text = output(python("forking.py", where, folder=tmp_path))
     assert text.endswith("[2, 3, True]\n")
-    assert ("'double' was called in a forked process, and is not recorded" in text) == (where != "step")
+    assert ("'double' was called in a forked process, and is not recorded" in text) == (
+        where != "step"
+    )

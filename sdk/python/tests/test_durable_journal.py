@@ -57,7 +57,14 @@ def stored_steps(db, run):
 def test_the_document_always_holds_the_records_and_their_order(may_reorder):
     rng, model, first = random.Random(1), {}, b'{"input":0}'
     records, document, previous = Records({}, (), may_reorder=may_reorder), Document(), b""
-    kinds = [{}, {"began": "a"}, {"result": ["ü\ud800"]}, {"result": 1, "unseen": True}, {"error": {}, "in": "1"}, {"cancelled": 1}]
+    kinds = [
+        {},
+        {"began": "a"},
+        {"result": ["ü\ud800"]},
+        {"result": 1, "unseen": True},
+        {"error": {}, "in": "1"},
+        {"cancelled": 1},
+    ]
     for number in range(600):
         key, is_last = str(rng.randrange(number // 10 + 1)), rng.random() < 0.5
         if rng.random() < 0.1 and key in model:
@@ -81,7 +88,9 @@ def test_the_document_always_holds_the_records_and_their_order(may_reorder):
         assert [*loaded.all().items()] == [*records.all().items()] == [*model.items()]
 
 
-@pytest.mark.parametrize(("size", "count"), [(100, 50_000), (2000, 40_000), (300_000, 500), (5 << 20, 40)])
+@pytest.mark.parametrize(
+    ("size", "count"), [(100, 50_000), (2000, 40_000), (300_000, 500), (5 << 20, 40)]
+)
 def test_merging_keeps_the_chain_short_and_sends_each_byte_a_few_times(size, count):
     appender, total = appends.Appender(), 0
     chain = appender._chain
@@ -89,7 +98,11 @@ def test_merging_keeps_the_chain_short_and_sends_each_byte_a_few_times(size, cou
     for number in range(1, count):
         chain[-1].shared = chain[-1].size
         base, keep, level = appender._choose_base(number * size)
-        assert (keep, base < 64, number * size - keep <= appends.MAX_TAIL) == (chain[base].size, True, True)
+        assert (keep, base < 64, number * size - keep <= appends.MAX_TAIL) == (
+            chain[base].size,
+            True,
+            True,
+        )
         chain[base + 1 :] = [appends._Link(number, number * size, "", level)]
         total += number * size - keep
     assert total <= 5 * size * count
@@ -107,7 +120,9 @@ def test_a_step_of_a_long_run_sends_only_its_own_bytes(db, sent):
     assert sorted(size for _, size in later)[len(later) * 9 // 10] < 2000
     assert sum(size for _, size in later) < 5 * 150 * 1500
     steps = stored_steps(db, "a")
-    assert [steps[f"outer {number} / inner"]["result"] for number in range(150)] == [*map(page, range(150))]
+    assert [steps[f"outer {number} / inner"]["result"] for number in range(150)] == [
+        *map(page, range(150))
+    ]
 
 
 def test_parallel_steps_do_not_send_the_results_of_others_again(db, sent):
@@ -138,7 +153,10 @@ def test_fired_timers_do_not_accumulate_in_every_save(db, sent):
         for number in range(60):
             await asyncio.sleep(0.001)
             await run.step(f"poll {number}", int)
-        seen.append(run.sync._execution.timers._past.keys() | run.sync._execution.journal.about["timers"].keys())
+        seen.append(
+            run.sync._execution.timers._past.keys()
+            | run.sync._execution.journal.about["timers"].keys()
+        )
         await run.ask("Continue?")
 
     advance(db, poll, "a")
@@ -169,17 +187,23 @@ def test_forks_rollbacks_and_backups_contain_the_whole_run(db, hawser, tmp_path)
     calls = []
     crawl, agent = crawler(calls, 50), db.agent("runs/a")
     advance(db, crawl, "a")
-    middle = next(v.number for v in agent.versions() if "page 40" not in agent.load(version=v.number)["steps"])
+    middle = next(
+        v.number for v in agent.versions() if "page 40" not in agent.load(version=v.number)["steps"]
+    )
     agent.fork("runs/fork", version=middle)
 
     def snapshot(*words):
-        return subprocess.run([binary(), "snapshot", *words], check=True, timeout=120, stdout=subprocess.PIPE).stdout
+        return subprocess.run(
+            [binary(), "snapshot", *words], check=True, timeout=120, stdout=subprocess.PIPE
+        ).stdout
 
     archive = str(tmp_path / "archive")
     endpoint = f"127.0.0.1:{int(hawser.url.rpartition(':')[2]) - testing.PORTS}"
     snapshot("save", "--endpoints", endpoint, "--namespace", db.namespace, archive)
     snapshot("verify", archive)
-    assert snapshot("extract", "--namespace", db.namespace, "-f", "-", archive, "runs/a") == agent.load(as_=bytes)
+    assert snapshot(
+        "extract", "--namespace", db.namespace, "-f", "-", archive, "runs/a"
+    ) == agent.load(as_=bytes)
     with agent.claim() as own:
         own.rollback(middle)
     advance(db, crawl, "a")
@@ -239,7 +263,9 @@ def test_a_short_step_costs_one_save(db, always_fresh):
     for workflow in (plain, awaited):
         for count in (1, 11):
             workflow.run(f"{workflow.name}-{count}", count, ttl=60)
-        short, long = (db.agent(f"runs/{workflow.name}-{count}").show().version.number for count in (1, 11))
+        short, long = (
+            db.agent(f"runs/{workflow.name}-{count}").show().version.number for count in (1, 11)
+        )
         assert long - short == 10
 
 
@@ -250,7 +276,10 @@ def test_outcomes_and_the_begins_that_matter_are_saved_first(db, always_fresh):
     @durable.workflow
     def order(run):
         run.step("first", int)
-        found = [run.step("plain", is_begun, run, "plain"), "result" in stored_steps(db, run.id)["plain"]]
+        found = [
+            run.step("plain", is_begun, run, "plain"),
+            "result" in stored_steps(db, run.id)["plain"],
+        ]
         return [*found, run.step("once", is_begun, run, "once", once=True)]
 
     @durable.workflow
@@ -282,7 +311,9 @@ def test_the_status_shows_a_slow_step_that_began_without_a_save(db, monkeypatch)
 
 
 def test_no_step_begins_after_cancel_has_returned(db, monkeypatch, always_fresh):
-    monkeypatch.setattr(claim.Claim, "confirm", lambda _: None)  # the monitor must not stop the run first
+    monkeypatch.setattr(
+        claim.Claim, "confirm", lambda _: None
+    )  # the monitor must not stop the run first
     calls = []
 
     @durable.workflow
@@ -306,7 +337,10 @@ def test_a_step_that_began_without_a_save_is_recorded_after_a_cancel(db, monkeyp
     order.start("a")
     with pytest.raises(Stopped), db.agent("runs/a").claim(ttl=3) as own:
         order._continue(own, lambda _: None)
-    assert (stored_steps(db, "a")["second"]["result"], durable.status("a").state) == ("finished", "cancelled")
+    assert (stored_steps(db, "a")["second"]["result"], durable.status("a").state) == (
+        "finished",
+        "cancelled",
+    )
 
 
 def test_a_slow_response_does_not_extend_the_window(db, monkeypatch):
@@ -317,5 +351,7 @@ def test_a_slow_response_does_not_extend_the_window(db, monkeypatch):
         time.sleep(claim.BEGIN_WINDOW)
 
     monkeypatch.setattr(appends.Appender, "save", slow)
-    order = durable.workflow(lambda run: [run.step(key, lambda key=key: key in stored_steps(db, "a")) for key in "xy"])
+    order = durable.workflow(
+        lambda run: [run.step(key, lambda key=key: key in stored_steps(db, "a")) for key in "xy"]
+    )
     assert order.run("a", ttl=60) == [True, True]

@@ -44,7 +44,9 @@ def test_an_idle_launcher_starts_again(launcher):
 
 
 def test_a_start_is_retried_at_the_thread_limit(launcher, caplog):
-    thread = mock.Mock(start=mock.Mock(side_effect=[RuntimeError("can't start new thread"), MemoryError(), None]))
+    thread = mock.Mock(
+        start=mock.Mock(side_effect=[RuntimeError("can't start new thread"), MemoryError(), None])
+    )
     launcher.add(thread)
     launcher.elapsed.set()
     until(lambda: not launcher._is_running)
@@ -73,4 +75,6 @@ execute()
 
 
 def test_monitors_start_after_a_late_patch_by_gevent():
-    assert subprocess.run([sys.executable, "-c", LATE_PATCH], timeout=120, check=False).returncode == 0
+    assert (
+        subprocess.run([sys.executable, "-c", LATE_PATCH], timeout=120, check=False).returncode == 0
+    )

@@ -46,7 +46,9 @@ def test_a_client_that_is_bound_to_a_loop_serves_all_runs(db):
             (await requests.get()).set_result("answer")
 
     async def ask():
-        tasks.extend([] if tasks else [asyncio.ensure_future(serve())])  # imitates a pool that opens on first use
+        tasks.extend(
+            [] if tasks else [asyncio.ensure_future(serve())]
+        )  # imitates a pool that opens on first use
         requests.put_nowait(answer := asyncio.get_running_loop().create_future())
         return await answer
 
@@ -69,10 +71,16 @@ def test_calls_of_run_share_a_loop_unless_the_workflow_wants_its_own(db):
     for run in "ab":
         durable.workflow(where).run(run)
     durable.workflow(where, loop_per_run=True).run("c")
-    assert [(loop is loops[0], loop.is_closed()) for loop in loops] == [(True, False), (True, False), (False, True)]
+    assert [(loop is loops[0], loop.is_closed()) for loop in loops] == [
+        (True, False),
+        (True, False),
+        (False, True),
+    ]
 
 
-@pytest.mark.parametrize("limit", [None, durable.Limit(1)])  # under a limit, the parent is suspended while it waits
+@pytest.mark.parametrize(
+    "limit", [None, durable.Limit(1)]
+)  # under a limit, the parent is suspended while it waits
 def test_the_descendants_of_run_use_its_loop(db, limit):
     @durable.workflow(limit=limit)
     async def grandchild(run):
@@ -86,7 +94,11 @@ def test_the_descendants_of_run_use_its_loop(db, limit):
     async def parent(run):
         assert threading.current_thread() is threading.main_thread()
         assert asyncio.all_tasks() == {asyncio.current_task()}
-        return [await run.step("loop", loop_id), await run.call(grandchild), await run.call(plain_child)]
+        return [
+            await run.step("loop", loop_id),
+            await run.call(grandchild),
+            await run.call(plain_child),
+        ]
 
     assert len(set(parent.run("a"))) == 1
 
@@ -221,7 +233,9 @@ def clock(monkeypatch):
 
 
 @pytest.mark.parametrize("is_protocol", [False, True])
-def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monkeypatch, clock, is_protocol):
+def test_a_block_delays_other_runs_and_is_logged_with_its_stack(
+    db, caplog, monkeypatch, clock, is_protocol
+):
     monkeypatch.setattr(monitor, "OVERDUE", 1)
     monkeypatch.setattr(shared_loop, "GRACE", HOUR)
     (client, server), events, threads, victims = socket.socketpair(), [], set(), []
@@ -268,7 +282,9 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monk
         waiting, blocking = victim.start("victim"), blocker.start("blocker")
         until(lambda: "in render_invoice" in caplog.text)
         server.send(b"ok")
-        for _ in range(4):  # the victim's timeout expires, but the time of the block does not count against its step
+        for _ in range(
+            4
+        ):  # the victim's timeout expires, but the time of the block does not count against its step
             clock.skipped += HOUR
             until(lambda: victims[0].lag() >= clock.skipped)
         may_end.set()
@@ -278,7 +294,11 @@ def test_a_block_delays_other_runs_and_is_logged_with_its_stack(db, caplog, monk
         assert blocking.result(timeout=120) >= 4 * HOUR
     assert events == ["ready", "requested", "blocked", "unblocked", "answered"]
     assert len(threads) == 1
-    culprit = "the event loop is blocked" if is_protocol else "workflow 'blocker' blocks the event loop in run 'blocker'"
+    culprit = (
+        "the event loop is blocked"
+        if is_protocol
+        else "workflow 'blocker' blocks the event loop in run 'blocker'"
+    )
     assert re.search(f"{culprit}.*loop_per_run.*stack", caplog.text)
     assert "manual intervention" not in caplog.text
 
@@ -321,7 +341,11 @@ def test_a_workflow_can_block_on_the_result_of_another(db, how):
 
     @durable.workflow
     async def parent(run):
-        wait = wait_for_child if how == "workflow" else durable.step(timeout=None if how == "step" else 200)(wait_for_child)
+        wait = (
+            wait_for_child
+            if how == "workflow"
+            else durable.step(timeout=None if how == "step" else 200)(wait_for_child)
+        )
         return wait() != await loop_id()
 
     with working(db, parent, child, grandchild, leaf, threads=1):
@@ -351,7 +375,10 @@ def test_an_awaited_run_that_has_begun_on_the_loop_is_replayed_unless_that_is_un
 
     with working(db, parent, child), finally_set() as may_end:
         if once:
-            with pytest.raises(durable.RunFailed, match=r"'child' is in a step that must not be repeated.*loop_per_run"):
+            with pytest.raises(
+                durable.RunFailed,
+                match=r"'child' is in a step that must not be repeated.*loop_per_run",
+            ):
                 parent.start("parent").result(timeout=120)
             may_end.set()
             assert durable.result("child", timeout=120) == "paid"
@@ -388,7 +415,11 @@ async def other(run):
 
 def test_a_worker_restarts_when_a_run_blocks_on_the_lock_of_another(db, tmp_path):
     (tmp_path / "locking.py").write_text(LOCKING)
-    output(python("-c", "import locking; locking.job.start('a'); locking.job.start('b')", folder=tmp_path))
+    output(
+        python(
+            "-c", "import locking; locking.job.start('a'); locking.job.start('b')", folder=tmp_path
+        )
+    )
     worker = command("work", "locking", "--ttl", "60", folder=tmp_path)
     try:
         assert "hawserdb loop" not in [durable.result(run, timeout=120) for run in "ab"]
@@ -424,10 +455,14 @@ def test_subprocesses_need_no_child_watcher_of_the_policy(db, monkeypatch, loop_
     def missing():
         raise NotImplementedError  # as under uvloop's policy
 
-    monkeypatch.setattr(asyncio.get_event_loop_policy(), "get_child_watcher", missing, raising=False)
+    monkeypatch.setattr(
+        asyncio.get_event_loop_policy(), "get_child_watcher", missing, raising=False
+    )
 
     async def tools():
-        first = await asyncio.create_subprocess_exec(sys.executable, "-c", "print(7)", stdout=asyncio.subprocess.PIPE)
+        first = await asyncio.create_subprocess_exec(
+            sys.executable, "-c", "print(7)", stdout=asyncio.subprocess.PIPE
+        )
         second = await asyncio.create_subprocess_shell("exit 3")
         with pytest.raises(FileNotFoundError):
             await asyncio.create_subprocess_exec("/no/such/tool")

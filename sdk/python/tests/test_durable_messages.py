@@ -59,7 +59,14 @@ def test_a_run_receives_each_message_once_and_needs_no_thread_meanwhile(db):
         output(command("send", "a", "17"))
         for payload in ({"from": "another client"}, b"text", b"\xff"):
             db.agent("runs/a").send(payload)
-        assert handle.result(timeout=120) == [{DAY}, None, "17", {"from": "another client"}, "text", b"\xff"]
+        assert handle.result(timeout=120) == [
+            {DAY},
+            None,
+            "17",
+            {"from": "another client"},
+            "text",
+            b"\xff",
+        ]
     assert db.agent("runs/a").receive(timeout=0) is None
     with pytest.raises(Invalid, match="is done and receives no more messages"):
         handle.send(1)
@@ -75,20 +82,27 @@ def test_a_run_receives_more_messages_than_one_save_consumes(db, monkeypatch):
 
 
 def test_a_large_run_receives(db):
-    large = durable.workflow(lambda run: [len(run.step("large", secrets.token_hex, 1 << 20)), run.receive(timeout=0)])
+    large = durable.workflow(
+        lambda run: [len(run.step("large", secrets.token_hex, 1 << 20)), run.receive(timeout=0)]
+    )
     large.start("a").send("hello")
     assert large.run("a") == [2 << 20, "hello"]
 
 
 def test_a_timeout_keeps_its_first_deadline(db):
-    chat = durable.workflow(lambda run: [run.receive(timeout=2 * DAY, default="nobody"), run.receive()])
+    chat = durable.workflow(
+        lambda run: [run.receive(timeout=2 * DAY, default="nobody"), run.receive()]
+    )
     first = advance(db, chat, "a")
     assert round((first.wakes_at - first.updated_at) / DAY) == 2
     assert advance(db, chat, "a", 1).wakes_at == first.wakes_at
     assert advance(db, chat, "a", 3).wakes_at is None
     durable.send("a", "late")
     assert advance(db, chat, "a") == ["nobody", "late"]
-    assert durable.workflow(lambda run: run.receive(timeout=DAY, default=7)).run("b", skip_time=True) == 7
+    assert (
+        durable.workflow(lambda run: run.receive(timeout=DAY, default=7)).run("b", skip_time=True)
+        == 7
+    )
 
 
 def test_a_lost_response_neither_repeats_nor_loses_a_message(db, monkeypatch):
@@ -151,7 +165,11 @@ def test_a_timeout_that_fires_just_before_a_suspension_ends_the_wait(db, monkeyp
         """Fire the timeout in the iteration of the loop in which the receive would suspend the idle run."""
         await wait(step, future, seconds)
         execution = step._execution
-        if seconds and execution._idle[0] == execution._pauses.transitions and execution.mailbox.has_read:
+        if (
+            seconds
+            and execution._idle[0] == execution._pauses.transitions
+            and execution.mailbox.has_read
+        ):
             for timer in execution.timers._pending():
                 execution.timers._fire(timer)
 

@@ -48,12 +48,17 @@ def test_a_call_with_a_lambda_keeps_its_record_under_another_compiler(program, m
     top = "@durable.step\ndef notify(message):\n    return note(message()['to'])"
     program.deploy(call, WAIT, top=top)
     name_of_code = functions._name_of_code
-    monkeypatch.setattr(functions, "_name_of_code", lambda code: name_of_code(code).replace("<lambda ", "<lambda 0"))
+    monkeypatch.setattr(
+        functions, "_name_of_code", lambda code: name_of_code(code).replace("<lambda ", "<lambda 0")
+    )
     assert program.deploy("await run.step('audit', int)", f"return {call}", top=top) == "ada"
     assert calls == ["ada"]
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="earlier releases evaluate annotations when they define a function")
+@pytest.mark.skipif(
+    sys.version_info < (3, 14),
+    reason="earlier releases evaluate annotations when they define a function",
+)
 def test_annotations_may_exist_only_for_type_checkers(db):
     if TYPE_CHECKING:
         from decimal import Decimal
@@ -74,7 +79,10 @@ def test_annotations_may_exist_only_for_type_checkers(db):
         assert own.effect("double", tenant_of, price=3) == 3
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="earlier releases evaluate annotations when they define a class")
+@pytest.mark.skipif(
+    sys.version_info < (3, 14),
+    reason="earlier releases evaluate annotations when they define a class",
+)
 @pytest.mark.parametrize("restore", [state.convert, convert.convert], ids=["state", "effect"])
 def test_a_field_needs_its_type_only_if_it_has_a_value(restore):
     if TYPE_CHECKING:
@@ -90,7 +98,9 @@ def test_a_field_needs_its_type_only_if_it_has_a_value(restore):
         restore({"number": 1, "price": "9.90"}, Order)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="earlier releases have no pool of interpreters")
+@pytest.mark.skipif(
+    sys.version_info < (3, 14), reason="earlier releases have no pool of interpreters"
+)
 def test_a_step_may_use_a_pool_of_interpreters(db):
     @durable.step
     def factorials(numbers):

@@ -49,7 +49,9 @@ def worker_in(folder):
             worker.kill()
 
 
-@pytest.mark.parametrize("ending", [signal.SIGKILL, signal.SIGTERM], ids=["killed", "after its grace period"])
+@pytest.mark.parametrize(
+    "ending", [signal.SIGKILL, signal.SIGTERM], ids=["killed", "after its grace period"]
+)
 def test_the_next_worker_finishes_the_step_without_an_answer(db, tmp_path, ending):
     (tmp_path / "shop.py").write_text(PROGRAM)
     (tmp_path / "hang").touch()
@@ -59,12 +61,18 @@ def test_the_next_worker_finishes_the_step_without_an_answer(db, tmp_path, endin
         worker.send_signal(ending)
         worker.wait()
     status = durable.status("a")
-    assert (status.steps, [*status.questions], status.wakes_at) == ({"refund": "has begun attempt 1"}, ["Transfer?"], None)
+    assert (status.steps, [*status.questions], status.wakes_at) == (
+        {"refund": "has begun attempt 1"},
+        ["Transfer?"],
+        None,
+    )
 
     (tmp_path / "hang").unlink()
     with worker_in(tmp_path):
         until(lambda: not durable.status("a").steps)
-        until(lambda: "wake" not in db.agent("runs/a").show().version.labels)  # only the answer makes the run due again
+        until(
+            lambda: "wake" not in db.agent("runs/a").show().version.labels
+        )  # only the answer makes the run due again
         assert [*idle_in("a", "waiting").questions] == ["Transfer?"]
         durable.answer("a", "yes")
         assert durable.result("a") == ["refunded", "yes"]

@@ -70,7 +70,10 @@ def test_a_worker_keeps_priorities_and_its_own_limit(db):
 
 def test_a_run_follows_at_once_when_a_workflow_is_below_its_limit_again(db, monkeypatch):
     monkeypatch.setattr(Claimer.claim, "__defaults__", ((), 60))
-    single, idle = durable.workflow(name="single", limit=1)(lambda run: run.id), durable.workflow(name="idle")(lambda run: None)
+    single, idle = (
+        durable.workflow(name="single", limit=1)(lambda run: run.id),
+        durable.workflow(name="idle")(lambda run: None),
+    )
     handles = [single.start(run) for run in "abcde"]
     with working(db, single, idle):
         assert [handle.result(timeout=50) for handle in handles] == list("abcde")
@@ -81,17 +84,28 @@ def test_queues_under_the_names_of_earlier_releases_are_listed_only_if_they_hold
         queues = db.call("GET", "queues", query={"prefix": "runs"}).json()["queues"]
         return {queue["topic"]: queue["waiting_workers"] for queue in queues}
 
-    db.agent("runs/old").save({}, labels={"run": "sleeping", "workflow": "shop:old", "wake": "4000000000"})
-    with working(db, *(durable.workflow(name=f"shop:{name}")(lambda run: None) for name in ("new", "old"))):
+    db.agent("runs/old").save(
+        {}, labels={"run": "sleeping", "workflow": "shop:old", "wake": "4000000000"}
+    )
+    with working(
+        db, *(durable.workflow(name=f"shop:{name}")(lambda run: None) for name in ("new", "old"))
+    ):
         until(lambda: workers() == {"v4:shop:new": 1, "v4:shop:old": 1, "shop:old": 1})
 
 
 def test_a_name_of_two_workflows_is_not_offered_while_the_first_is_full(db):
-    first, second = (durable.workflow(name=name, limit=1)(lambda run: None) for name in ("shop:order", "bank:order"))
+    first, second = (
+        durable.workflow(name=name, limit=1)(lambda run: None)
+        for name in ("shop:order", "bank:order")
+    )
     capacity = Capacity(db, [first, second], 2, threading.Condition(), lambda: None)
     assert "order" in {topic.topic for topic in capacity.offer()[1]}
     assert capacity.add(Job("runs/a", first))
-    assert {topic.topic for topic in capacity.offer()[1]} == {"bank:order", "v3:bank:order", "v4:bank:order"}
+    assert {topic.topic for topic in capacity.offer()[1]} == {
+        "bank:order",
+        "v3:bank:order",
+        "v4:bank:order",
+    }
 
 
 def test_a_message_does_not_wake_a_cancelled_run_that_waits_for_its_former_owner(db):
@@ -133,7 +147,9 @@ def test_a_cluster_that_is_too_old_is_logged_once(db, monkeypatch, caplog):
     assert caplog.text.count("upgrade all nodes") == 1
 
 
-def test_a_worker_leaves_series_and_locks_to_older_workers_until_the_cluster_has_queues(db, monkeypatch):
+def test_a_worker_leaves_series_and_locks_to_older_workers_until_the_cluster_has_queues(
+    db, monkeypatch
+):
     paths, call, upgraded = [], db.call, threading.Event()
 
     def like_an_old_node(method, path, **options):
@@ -167,7 +183,14 @@ def test_more_workers_make_no_more_calls(db, monkeypatch):
         with contextlib.ExitStack() as stack:
             for _ in range(workers):
                 stack.enter_context(working(Hawser(), job))
-            until(lambda: len(db.call("GET", "locks/runs/workflows/" + job._tagged_name).json()["holders"]) == workers)
+            until(
+                lambda: (
+                    len(
+                        db.call("GET", "locks/runs/workflows/" + job._tagged_name).json()["holders"]
+                    )
+                    == workers
+                )
+            )
             until(lambda: total(db, "waiting_workers") >= workers)
             calls.clear()
             for number in range(10):
@@ -185,10 +208,21 @@ def test_more_workers_make_no_more_calls(db, monkeypatch):
 
 def test_a_limit_holds_across_workers_and_workflows_and_delays_no_other_key(db):
     gate, limit = Gate(), durable.Limit(2, key=lambda tenant: tenant, name="model")
-    first = durable.workflow(name="first", limit=limit)(lambda run, number, tenant: run.step("work", gate, tenant))
-    second = durable.workflow(name="second", limit=limit)(lambda run, *, tenant="busy": run.step("work", gate, tenant))
-    unaware = durable.workflow(name="first")(lambda run, number, tenant: None)  # a starter without the limit
-    handles = [first.start("a", 1, "busy"), second.start("b"), second.start("c", tenant="busy"), unaware.start("d", 1, "busy")]
+    first = durable.workflow(name="first", limit=limit)(
+        lambda run, number, tenant: run.step("work", gate, tenant)
+    )
+    second = durable.workflow(name="second", limit=limit)(
+        lambda run, *, tenant="busy": run.step("work", gate, tenant)
+    )
+    unaware = durable.workflow(name="first")(
+        lambda run, number, tenant: None
+    )  # a starter without the limit
+    handles = [
+        first.start("a", 1, "busy"),
+        second.start("b"),
+        second.start("c", tenant="busy"),
+        unaware.start("d", 1, "busy"),
+    ]
     handles += [unaware.start("e", 1, "busy"), first.start("f", 1, "quiet")]
     with working(db, first, second, threads=3), working(db, first, second, threads=3):
         with gate:
@@ -200,11 +234,16 @@ def test_a_limit_holds_across_workers_and_workflows_and_delays_no_other_key(db):
 
 def test_a_limit_holds_after_an_answer_that_drops_the_labels(db):
     gate = Gate()
-    job = durable.workflow(limit=durable.Limit(1))(lambda run: [run.ask("Go?"), run.step("work", gate, run.id)])
+    job = durable.workflow(limit=durable.Limit(1))(
+        lambda run: [run.ask("Go?"), run.step("work", gate, run.id)]
+    )
     for run in "ab":
         advance(db, job, run)
         with db.agent(f"runs/{run}").claim() as own:  # as the answer of 0.2.0 does
-            own.save(own.load() | {"questions": {"Go?": {"answer": 1}}}, labels={"run": "open", "workflow": job._tagged_name})
+            own.save(
+                own.load() | {"questions": {"Go?": {"answer": 1}}},
+                labels={"run": "open", "workflow": job._tagged_name},
+            )
     with working(db, job):
         with gate:
             until(lambda: total(db, "limited") == 1 and gate.entered)
@@ -213,7 +252,9 @@ def test_a_limit_holds_after_an_answer_that_drops_the_labels(db):
 
 
 def test_a_rate_counts_starts_and_not_continuations(db):
-    job = durable.workflow(limit=durable.Limit(rate=1, per=datetime.timedelta(hours=1)))(lambda run: run.ask("Go?"))
+    job = durable.workflow(limit=durable.Limit(rate=1, per=datetime.timedelta(hours=1)))(
+        lambda run: run.ask("Go?")
+    )
     first, second = job.start("a"), job.start("b")
     with working(db, job):
         idle_in("a", "waiting")
@@ -223,7 +264,10 @@ def test_a_rate_counts_starts_and_not_continuations(db):
 
 
 def test_workers_with_different_limits_do_not_pass_a_run_back_and_forth(db):
-    old, new = (durable.workflow(name="job", limit=durable.Limit(1, name=name))(lambda run: 7) for name in ("old", "new"))
+    old, new = (
+        durable.workflow(name="job", limit=durable.Limit(1, name=name))(lambda run: 7)
+        for name in ("old", "new")
+    )
     with working(db, old), working(db, new):
         until(lambda: total(db, "waiting_workers") == 2)
         assert durable.workflow(name="job")(lambda run: 7).start("a").result(timeout=120) == 7
@@ -241,7 +285,9 @@ def test_limits_hold_on_nodes_that_know_no_definitions(db, monkeypatch, caplog):
         return call(method, path, **options)
 
     monkeypatch.setattr(db, "call", like_an_old_node)
-    job = durable.workflow(name="job", limit=durable.Limit(1))(lambda run: run.step("work", gate, run.id))
+    job = durable.workflow(name="job", limit=durable.Limit(1))(
+        lambda run: run.step("work", gate, run.id)
+    )
     handles = [durable.workflow(name="job")(lambda run: None).start(run) for run in "ab"]
     with working(db, job):
         with gate:
@@ -256,7 +302,11 @@ def test_limits_hold_on_nodes_that_know_no_definitions(db, monkeypatch, caplog):
 def test_a_parent_in_run_gives_its_slot_to_its_descendants(db):
     @durable.workflow(limit=durable.Limit(1))
     def tree(run, depth):
-        return sum(child.result() for child in [run.spawn(tree, depth - 1) for _ in range(2)]) if depth else 1
+        return (
+            sum(child.result() for child in [run.spawn(tree, depth - 1) for _ in range(2)])
+            if depth
+            else 1
+        )
 
     assert in_thread(tree.run, "a", 2).result(120) == 4
 
@@ -269,7 +319,9 @@ def test_the_retries_of_a_step_keep_a_short_interval(db):
         if len(times) < 4:
             raise ConnectionError
 
-    job = durable.workflow(limit=durable.Limit(rate=4))(lambda run: run.step("call", call, retries=5, pause=0))
+    job = durable.workflow(limit=durable.Limit(rate=4))(
+        lambda run: run.step("call", call, retries=5, pause=0)
+    )
     began = time.monotonic()
     with working(db, job):
         job.start("a").result(timeout=120)
@@ -288,7 +340,10 @@ def test_a_retry_by_prefix_skips_children_whose_failure_may_be_handled(db):
         return started.id
 
     with working(db, parent, child):
-        children = [parent.start(f"shop/{name}", name != "left").result(timeout=120) for name in ("left", "handled", "gone")]
+        children = [
+            parent.start(f"shop/{name}", name != "left").result(timeout=120)
+            for name in ("left", "handled", "gone")
+        ]
         for run in children:
             idle_in(run, "failed")
     with db.agent("runs/shop/gone").claim() as own:
@@ -321,7 +376,15 @@ def test_a_short_sleep_gives_way_to_a_run_that_the_limit_holds_back(db, monkeypa
 
 
 @pytest.mark.parametrize(
-    "options", [{}, {"concurrency": 0}, {"rate": 1.5}, {"rate": 1, "per": 0}, {"rate": 1, "key": "tenant"}, {"rate": 1, "name": ""}]
+    "options",
+    [
+        {},
+        {"concurrency": 0},
+        {"rate": 1.5},
+        {"rate": 1, "per": 0},
+        {"rate": 1, "key": "tenant"},
+        {"rate": 1, "name": ""},
+    ],
 )
 def test_mistakes_in_a_limit_are_refused(options):
     with pytest.raises(Invalid):
@@ -329,7 +392,9 @@ def test_mistakes_in_a_limit_are_refused(options):
 
 
 def test_keys_are_valid_labels_and_stay_distinct(db):
-    job = durable.workflow(limit=durable.Limit(1, key=lambda value: value))(lambda run, key, other=0: None)
+    job = durable.workflow(limit=durable.Limit(1, key=lambda value: value))(
+        lambda run, key, other=0: None
+    )
     keys = ["a", "a ", "ü" * 999, "ü" * 999 + "x", "\n", ("a", 1), 1, None]
     for number, key in enumerate(keys):
         job.start(str(number), key)
@@ -340,7 +405,9 @@ def test_keys_are_valid_labels_and_stay_distinct(db):
 
 def test_a_series_is_due_in_the_cluster_until_a_worker_without_it_ends_it(db):
     periods = []
-    tick, without = (durable.workflow(name="tick")(lambda run, period: periods.append(period)) for _ in range(2))
+    tick, without = (
+        durable.workflow(name="tick")(lambda run, period: periods.append(period)) for _ in range(2)
+    )
     tick.every("tick", SECOND, catch_up=True)
     timer = db.agent("runs/.series/tick")
     with working(db, tick):
@@ -348,7 +415,9 @@ def test_a_series_is_due_in_the_cluster_until_a_worker_without_it_ends_it(db):
         with contextlib.suppress(HawserError):  # a worker may own the timer at this moment
             timer.delete()
         until(lambda: len(periods) > 2)
-    db.agent("runs/tick").save(db.agent("runs/tick").load(), overwrite=True)  # 0.2.0 saves without a claim, and without labels
+    db.agent("runs/tick").save(
+        db.agent("runs/tick").load(), overwrite=True
+    )  # 0.2.0 saves without a claim, and without labels
     assert {later - earlier for earlier, later in itertools.pairwise(sorted(periods))} == {SECOND}
     until(lambda: total(db, "due"))
     with working(db, without):
@@ -363,7 +432,9 @@ def test_a_run_is_not_taken_for_the_timer_of_a_series(db):
 
 
 def test_a_series_whose_limit_key_fails_does_not_end_the_maintenance(db, caplog):
-    tick = durable.workflow(name="tick", limit=durable.Limit(1, key=lambda period: period.tenant))(lambda run, period: None)
+    tick = durable.workflow(name="tick", limit=durable.Limit(1, key=lambda period: period.tenant))(
+        lambda run, period: None
+    )
     tick.every("tick", SECOND)
     db.agent("runs/tick").save({"started_until": "2020-01-01T00:00:00+00:00"})
     with working(db, tick):
@@ -381,6 +452,10 @@ def test_a_series_continues_while_all_threads_are_busy(db):
 
 @pytest.mark.parametrize("page", ["queues.md", "child-runs.md"])
 def test_the_samples_of_the_manual_run(db, page):
-    blocks = re.findall(r"```python\n(.*?)```", (pathlib.Path(__file__).parents[3] / "docs" / page).read_text(), re.DOTALL)
+    blocks = re.findall(
+        r"```python\n(.*?)```",
+        (pathlib.Path(__file__).parents[3] / "docs" / page).read_text(),
+        re.DOTALL,
+    )
     exec("\n".join(blocks), {"__name__": "manual"})
     assert list(durable.list(ended=True))

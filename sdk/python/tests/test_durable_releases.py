@@ -96,7 +96,10 @@ def release(request):
 def released_package(release, tmp_path_factory):
     top, folder = pathlib.Path(__file__).parents[3], tmp_path_factory.mktemp("released")
     archive = subprocess.run(
-        ["git", "archive", "--format=zip", release.commit, "sdk/python/src"], cwd=top, capture_output=True, check=False
+        ["git", "archive", "--format=zip", release.commit, "sdk/python/src"],
+        cwd=top,
+        capture_output=True,
+        check=False,
     )
     if archive.returncode:
         pytest.skip(f"this checkout lacks the released commit {release.commit}")
@@ -119,7 +122,13 @@ class Releases:
         """Run code with the released package, and return what it prints."""
         command = [sys.executable, "-c", f"import jobs\nfrom hawserdb import durable\n{code}"]
         ended = subprocess.run(
-            command, cwd=self._folder, env=self._environment, capture_output=True, text=True, check=False, timeout=120
+            command,
+            cwd=self._folder,
+            env=self._environment,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=120,
         )
         return (ended.stdout + ended.stderr).strip()
 
@@ -141,7 +150,9 @@ def releases(db, released_package, tmp_path):
     return Releases(released_package, tmp_path)
 
 
-def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_a_newer_format(db, releases, release):
+def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_a_newer_format(
+    db, releases, release
+):
     if release.format < FORMAT:
         releases.order.start("new")
     assert releases.old("jobs.order.start('old')") == ""
@@ -158,7 +169,9 @@ def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_
 
 
 def test_a_run_keeps_its_tags_under_old_workers_and_commands(db, releases):
-    assert releases.old("jobs.order.start('old')") == ""  # old workers skip the runs that this release starts
+    assert (
+        releases.old("jobs.order.start('old')") == ""
+    )  # old workers skip the runs that this release starts
     with db.agent("runs/old").claim() as own:
         own.save(own.load(), labels=own.show().version.labels, tags=["customer=acme"])
     for _ in range(3):
@@ -177,7 +190,10 @@ def test_old_commands_work_with_a_new_run(db, releases, release):
     for number in range(3):
         advance(db, releases.order, "a")
         if number == 0:
-            assert releases.old("print(durable.status('a').questions); durable.answer('a', 'yes')") == "{'Continue?': []}"
+            assert (
+                releases.old("print(durable.status('a').questions); durable.answer('a', 'yes')")
+                == "{'Continue?': []}"
+            )
             if release.format < FORMAT:
                 head = db.agent("runs/a").show().head
                 assert release.refusal in releases.old("jobs.order.run('a')")
@@ -221,7 +237,9 @@ def events_in(folder):
 
 @with_limits
 @pytest.mark.parametrize(("limit", "interval"), [("2", 0), ("2, rate=2", 0.5)])
-def test_workers_of_both_releases_share_a_limit_across_formats(db, released_package, tmp_path, limit, interval):
+def test_workers_of_both_releases_share_a_limit_across_formats(
+    db, released_package, tmp_path, limit, interval
+):
     releases = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit=limit))
     old, new = ([f"{kind}{number}" for number in range(5)] for kind in ("old", "new"))
     assert releases.old(f"for run in {old}: jobs.order.start(run)") == ""
@@ -233,23 +251,36 @@ def test_workers_of_both_releases_share_a_limit_across_formats(db, released_pack
         with working(db, releases.order, threads=4):
             try:
                 until(lambda: len(events_in(tmp_path)) >= 2)
-                until(lambda: sum(queue["limited"] for queue in db.call("GET", "queues").json()["queues"]) == 8)
+                until(
+                    lambda: (
+                        sum(queue["limited"] for queue in db.call("GET", "queues").json()["queues"])
+                        == 8
+                    )
+                )
             finally:
                 freed_at = time.time()
                 (tmp_path / "calls.hold").unlink()
             until(lambda: all(durable.status(run).state == "done" for run in old + new))
     events = events_in(tmp_path)
-    _, runs, processes, times = zip(*(event for event in events if event[0] == "begin"), strict=True)
+    _, runs, processes, times = zip(
+        *(event for event in events if event[0] == "begin"), strict=True
+    )
     assert sorted(runs) == new + old
     assert processes[0] != processes[1]
     assert max(itertools.accumulate(1 if kind == "begin" else -1 for kind, *_ in events)) == 2
-    for number, began_at in enumerate(sorted(map(float, times[2:]))):  # a busy machine can only delay a step
+    for number, began_at in enumerate(
+        sorted(map(float, times[2:]))
+    ):  # a busy machine can only delay a step
         assert began_at - freed_at >= (number - 0.1) * interval
 
 
 @with_limits
-def test_a_retry_needs_no_second_start_after_an_old_worker_has_queued_it_again(db, released_package, tmp_path):
-    daily = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit="1, rate=1, per=86400")).order
+def test_a_retry_needs_no_second_start_after_an_old_worker_has_queued_it_again(
+    db, released_package, tmp_path
+):
+    daily = Releases(
+        released_package, tmp_path, LIMITED_JOBS.format(limit="1, rate=1, per=86400")
+    ).order
     releases = Releases(released_package, tmp_path, LIMITED_JOBS.format(limit="1, rate=1"))
     (tmp_path / "calls.fail").touch()
     assert "rejected" in releases.old("jobs.order.run('a')")

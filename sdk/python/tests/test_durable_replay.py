@@ -66,7 +66,11 @@ def test_a_step_that_wait_for_cancelled_times_out_again(db, service, kind):
     async def slow_once():
         return await asyncio.to_thread(fallback_began.wait, 120)
 
-    function = {"coroutine": service.hang, "thread": lambda: fallback_began.wait(120), "once": slow_once}[kind]
+    function = {
+        "coroutine": service.hang,
+        "thread": lambda: fallback_began.wait(120),
+        "once": slow_once,
+    }[kind]
 
     @durable.workflow
     async def translate(run):
@@ -78,7 +82,10 @@ def test_a_step_that_wait_for_cancelled_times_out_again(db, service, kind):
         return text
 
     assert replayed(db, translate) == "small"
-    assert service.log in ([], ["began", "stopped"])  # on a busy machine the timeout precedes the call
+    assert service.log in (
+        [],
+        ["began", "stopped"],
+    )  # on a busy machine the timeout precedes the call
 
 
 def test_the_loser_of_a_race_is_stopped_and_loses_again(db, service):
@@ -87,7 +94,9 @@ def test_the_loser_of_a_race_is_stopped_and_loses_again(db, service):
         slow = asyncio.ensure_future(run.step("slow", service.hang))
         deadline = asyncio.ensure_future(run.sleep(DAY))
         fast = asyncio.ensure_future(run.step("fast", service.has_begun))
-        done, pending = await asyncio.wait([slow, deadline, fast], return_when=asyncio.FIRST_COMPLETED)
+        done, pending = await asyncio.wait(
+            [slow, deadline, fast], return_when=asyncio.FIRST_COMPLETED
+        )
         for task in pending:
             task.cancel()
         await run.ask("Publish?")
@@ -118,7 +127,10 @@ def test_a_race_without_cancellation_has_the_same_winner_in_a_replay(db, service
             while not winners:
                 await asyncio.sleep(0.01)
 
-        tasks = {asyncio.ensure_future(run.step(key, call)): key for key, call in [("late", late), ("early", str)]}
+        tasks = {
+            asyncio.ensure_future(run.step(key, call)): key
+            for key, call in [("late", late), ("early", str)]
+        }
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         winners.append([tasks[task] for task in done])
         await asyncio.gather(*tasks)
@@ -157,7 +169,9 @@ def test_a_timer_that_fires_early_in_a_replay_does_not_take_a_seen_outcome_away(
                 await asyncio.wait_for(run.step("first", service.hang), 0.5)
             cancelled.set()
 
-        results = await asyncio.gather(first(), asyncio.wait_for(run.step("second", cancelled.wait), timeout[0]))
+        results = await asyncio.gather(
+            first(), asyncio.wait_for(run.step("second", cancelled.wait), timeout[0])
+        )
         timeout[0] = 0.01
         await run.ask("Publish?")
         return results
@@ -178,7 +192,9 @@ def test_a_program_that_no_longer_cancels_a_step_asks(db, service, monkeypatch):
         await run.ask("Publish?")
         return text
 
-    assert [*replayed(db, translate).questions] == ["The program has changed: it no longer cancels step 'large'. Continue?"]
+    assert [*replayed(db, translate).questions] == [
+        "The program has changed: it no longer cancels step 'large'. Continue?"
+    ]
     durable.answer("a", "continue")
     assert advance(db, translate, "a") == "large"
 
@@ -208,7 +224,9 @@ def test_a_retry_repeats_the_steps_that_a_task_group_cancelled(db, service):
     @durable.workflow
     async def both(run):
         async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(run.step(key, call)) for key, call in zip("ab", plan, strict=True)]
+            tasks = [
+                group.create_task(run.step(key, call)) for key, call in zip("ab", plan, strict=True)
+            ]
         return [task.result() for task in tasks]
 
     with pytest.raises(Exception, match="TaskGroup"):
@@ -223,7 +241,10 @@ def test_a_loop_may_repeat_the_key_of_a_cancelled_step(db):
 
     @durable.workflow
     async def poll(run):
-        for call, timeout in [(lambda: never.wait(120), 0.5), (lambda: never.set() or "second", 120)]:
+        for call, timeout in [
+            (lambda: never.wait(120), 0.5),
+            (lambda: never.set() or "second", 120),
+        ]:
             with contextlib.suppress(asyncio.TimeoutError):
                 result = await asyncio.wait_for(run.step("fetch", call), timeout)
         await run.ask("Publish?")
@@ -277,7 +298,9 @@ def test_a_sleep_that_may_be_a_recorded_one_asks(db, answer, state):
     has_first[0] = False
     durable.answer("a", "yes")
     [question] = advance(db, trial, "a", 2).questions
-    assert question.startswith("Sleep '(sleep 1)' was recorded with another duration or at another place")
+    assert question.startswith(
+        "Sleep '(sleep 1)' was recorded with another duration or at another place"
+    )
     durable.answer("a", answer)
     advance(db, trial, "a", 2)
     assert durable.status("a").state == state
@@ -292,7 +315,9 @@ def test_a_sleep_whose_duration_differs_in_each_replay_keeps_its_end(db):
         run.sleep(datetime.datetime.now() + 5 * DAY)
         return "ended"
 
-    assert [[*advance(db, poll, "a", days).steps] for days in (0, 0, 2, 4, 4)] == [[f"(sleep {n})"] for n in (1, 1, 2, 3, 3)]
+    assert [[*advance(db, poll, "a", days).steps] for days in (0, 0, 2, 4, 4)] == [
+        [f"(sleep {n})"] for n in (1, 1, 2, 3, 3)
+    ]
     assert advance(db, poll, "a", 6) == "ended"
 
 
@@ -306,7 +331,10 @@ def test_sleeps_of_parallel_branches_need_no_keys(db, service):
 
         await asyncio.gather(branch(4), branch(2))
 
-    assert [(advance(db, both, "a", days).state, [*service.log]) for days in (0, 3)] == [("sleeping", []), ("sleeping", [2])]
+    assert [(advance(db, both, "a", days).state, [*service.log]) for days in (0, 3)] == [
+        ("sleeping", []),
+        ("sleeping", [2]),
+    ]
     assert (advance(db, both, "a", 5), service.log) == (None, [2, 4])
 
 
@@ -391,7 +419,9 @@ def test_the_wait_for_a_removed_sleep_does_not_count_against_a_timeout(db, monke
         await run.ask("Publish?")
         return await asyncio.wait_for(run.step("quick", str, "in time"), replay.GRACE)
 
-    monkeypatch.setattr("hawserdb.durable.steps.Step._commit", lambda *_, **__: None)  # a slow save would use up the timeout
+    monkeypatch.setattr(
+        "hawserdb.durable.steps.Step._commit", lambda *_, **__: None
+    )  # a slow save would use up the timeout
     assert replayed(db, job) == "in time"
 
 

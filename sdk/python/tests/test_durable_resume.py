@@ -15,7 +15,10 @@ from hawserdb.durable.resume import _mentions_cleanup
         ("copy = other; run.on_cancel('a', print, copy)", True),  # one instruction stores and loads
         ("print(other, run.on_cancel('a', print))", True),  # one instruction loads two variables
         ("run.on_cancel('a', lambda: run)", True),  # the run is in a cell
-        ("".join(f"other.name{number}; " for number in range(300)) + "run.on_cancel('a', print)", True),
+        (
+            "".join(f"other.name{number}; " for number in range(300)) + "run.on_cancel('a', print)",
+            True,
+        ),
         ("other.on_cancel()", False),
     ],
     ids=["plain", "store", "two loads", "cell", "many names", "another object"],

@@ -50,18 +50,31 @@ class Program:
     """The run "a" of a coroutine workflow, whose code a test replaces."""
 
     def __init__(self, db, folder, monkeypatch):
-        self.db, self.folder, self.monkeypatch, self.numbers, self.modules = db, folder, monkeypatch, itertools.count(), {}
+        self.db, self.folder, self.monkeypatch, self.numbers, self.modules = (
+            db,
+            folder,
+            monkeypatch,
+            itertools.count(),
+            {},
+        )
 
     def deploy(self, *lines, top="", days=0, **modules):
         """Load new code as a new process would, and continue the run."""
         self.unload()
         body = textwrap.indent("\n".join(lines), "    ")
         imports = "".join(f"import {name}\n" for name in modules)
-        self.modules = {**modules, "ruled": f"{imports}{top}\n@durable.workflow\nasync def order(run):\n{body}\n"}
+        self.modules = {
+            **modules,
+            "ruled": f"{imports}{top}\n@durable.workflow\nasync def order(run):\n{body}\n",
+        }
         (folder := self.folder / str(next(self.numbers))).mkdir()
         for name, text in self.modules.items():
             (folder / f"{name}.py").write_text(HEAD + text)
-        self.monkeypatch.setattr(sys, "path", [str(folder), *(path for path in sys.path if not path.startswith(str(self.folder)))])
+        self.monkeypatch.setattr(
+            sys,
+            "path",
+            [str(folder), *(path for path in sys.path if not path.startswith(str(self.folder)))],
+        )
         self.monkeypatch.setattr(functions, "declared", set())
         self.monkeypatch.setattr(decorator, "_modules", type(decorator._modules)(dict))
         self.workflow = importlib.import_module("ruled").order
@@ -74,7 +87,11 @@ class Program:
     def go(self, days=0):
         """Return the run's result, its questions or its state."""
         found = advance(self.db, self.workflow, "a", days)
-        return " | ".join(found.questions) or found.state if isinstance(found, durable.RunStatus) else found
+        return (
+            " | ".join(found.questions) or found.state
+            if isinstance(found, durable.RunStatus)
+            else found
+        )
 
     def answer(self, value, question=""):
         durable.answer("a", value, question=question)
@@ -98,14 +115,19 @@ WAIT = "await run.sleep(900 * DAY, key='end')"
 
 def test_a_step_does_not_get_the_result_of_its_namesake(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert program.deploy("return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK) == ["fraud", "stock"]
+    assert program.deploy("return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK) == [
+        "fraud",
+        "stock",
+    ]
     assert calls == ["stock", "fraud"]
 
 
 @pytest.mark.usefixtures("format_3")
 def test_an_old_record_without_a_module_needs_a_person_once_it_has_a_namesake(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert "another object or module" in program.deploy("return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK)
+    assert "another object or module" in program.deploy(
+        "return [fraud.check(1), stock.check(1)]", stock=CHECK, fraud=CHECK
+    )
     assert "another object or module" in program.answer("again")
     assert (program.answer("keep"), calls) == (["fraud", "stock"], ["stock", "fraud"])
 
@@ -118,28 +140,44 @@ def test_a_moved_function_keeps_its_result(program, old):
 
 def test_a_removed_function_has_not_moved_to_a_namesake_that_existed_beside_it(program):
     program.deploy("stock.check(1)", "await run.step('pay', int)", WAIT, stock=CHECK, fraud=CHECK)
-    assert program.deploy("await run.step('pay', int)", "return fraud.check(1)", fraud=CHECK) == "fraud"
+    assert (
+        program.deploy("await run.step('pay', int)", "return fraud.check(1)", fraud=CHECK)
+        == "fraud"
+    )
 
 
 def test_a_renamed_function_keeps_its_result_under_its_old_name(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert program.deploy("return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')") == "stock"
+    assert (
+        program.deploy(
+            "return verify(1)", top="verify = durable.step(name='check')(lambda order: 'again')"
+        )
+        == "stock"
+    )
 
 
 def test_a_function_that_may_have_moved_to_either_of_two_modules_needs_a_person(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert "another object or module" in program.deploy("fraud.check(1), store.check(1)", store=CHECK, fraud=CHECK)
+    assert "another object or module" in program.deploy(
+        "fraud.check(1), store.check(1)", store=CHECK, fraud=CHECK
+    )
 
 
 def test_a_key_does_not_get_the_result_of_a_decorated_function_with_that_name(program):
     program.deploy("stock.check(1)", WAIT, stock=CHECK)
-    assert program.deploy("return [await run.step('check', str, 1), stock.check(1)]", stock=CHECK) == ["1", "stock"]
+    assert program.deploy(
+        "return [await run.step('check', str, 1), stock.check(1)]", stock=CHECK
+    ) == ["1", "stock"]
 
 
 def test_children_with_one_short_name_keep_their_own_runs(program):
     child = "@durable.workflow\ndef check(run):\n    pass"
     program.deploy("note((await run.spawn(stock.check)).id)", WAIT, stock=child)
-    new, old = program.deploy("return [(await run.spawn(each.check)).id for each in (fraud, stock)]", stock=child, fraud=child)
+    new, old = program.deploy(
+        "return [(await run.spawn(each.check)).id for each in (fraud, stock)]",
+        stock=child,
+        fraud=child,
+    )
     assert new != old == calls[0]
 
 
@@ -217,7 +255,12 @@ def test_a_step_does_not_get_the_result_of_another_function_class_or_object(prog
 def test_the_dataclass_of_a_method_may_gain_fields_with_defaults(program):
     program.deploy("Service('stock').check(1)", WAIT, top=CHECKERS)
     fields = "    kind: str\n    retries: int = 3\n    name: str = dataclasses.field(default_factory=lambda: 'new')\n"
-    assert program.deploy("return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)) == "stock"
+    assert (
+        program.deploy(
+            "return Service('stock').check(1)", top=CHECKERS.replace("    kind: str\n", fields)
+        )
+        == "stock"
+    )
     assert calls == ["stock"]
 
 
@@ -232,7 +275,11 @@ def test_a_step_that_captures_its_run_keeps_its_result_in_another_process(progra
 @pytest.mark.parametrize("has_key", [False, True])
 def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program, has_key):
     top = account("random.random()", "key=lambda self: self.name" * has_key)
-    assert program.deploy("await Account('anna').balance()", WAIT, top=top) == program.go() == "sleeping"
+    assert (
+        program.deploy("await Account('anna').balance()", WAIT, top=top)
+        == program.go()
+        == "sleeping"
+    )
     found = program.deploy("return await Account('anna').balance()", top=top)
     assert (found if has_key else program.answer("keep"), calls) == ("anna", ["anna"])
 
@@ -247,7 +294,9 @@ def test_an_attribute_that_always_differs_needs_a_key_only_for_a_deploy(program,
         ("fetch(name)", True),
     ],
 )
-def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_person(program, call, asks):
+def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_person(
+    program, call, asks
+):
     lines = [
         "slots, found, arrivals = asyncio.Semaphore(2), {}, ORDERS.pop()",
         "async def one(name):",
@@ -258,7 +307,10 @@ def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_per
         "await asyncio.gather(*map(one, 'abcdef'))",
         "return found",
     ]
-    top = account() + "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n    return note(name)"
+    top = (
+        account()
+        + "ORDERS = ['fedcba', 'abcdef']\n@durable.step\nasync def fetch(name):\n    return note(name)"
+    )
     assert program.deploy(*lines, top=top) == "sleeping"
     found = program.go(days=2)
     if asks:
@@ -270,7 +322,11 @@ def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_per
 @pytest.mark.parametrize(
     ("old", "new", "asks"),
     [
-        ("'pay', lambda: note('pay')", "'audit', lambda: note('audit')); await run.step('pay', lambda: note('pay')", False),
+        (
+            "'pay', lambda: note('pay')",
+            "'audit', lambda: note('audit')); await run.step('pay', lambda: note('pay')",
+            False,
+        ),
         ("'pay', note, 'pay'", "'audit', note, 'audit'", False),
         ("'pay', note, 'pay'", "'charge', note, 'pay'", True),
         ("'pay', note, 'pay', once=True", "'audit', str, once=True", True),
@@ -280,7 +336,10 @@ def test_a_task_that_overtakes_recorded_ones_at_a_semaphore_needs_a_key_or_a_per
 def test_a_new_step_runs_unless_it_may_replace_a_record(program, old, new, asks):
     program.deploy(f"await run.step({old})", WAIT)
     found = program.deploy(f"await run.step({new})", WAIT)
-    assert (found.startswith("The program has changed"), calls) == (asks, ["pay"] if asks else ["pay", "audit"])
+    assert (found.startswith("The program has changed"), calls) == (
+        asks,
+        ["pay"] if asks else ["pay", "audit"],
+    )
 
 
 def test_a_race_keeps_its_winner_after_an_added_step(program):
@@ -300,7 +359,10 @@ def test_a_race_keeps_its_winner_after_an_added_step(program):
 def test_a_step_may_be_added_before_a_recorded_cancellation(program):
     start = "task = asyncio.ensure_future(run.sleep(DAY)); await run.step('quote', int)"
     program.deploy(start, "task.cancel()", WAIT)
-    assert program.deploy(start, "await run.step('audit', note, 'audit')", "task.cancel()", WAIT) == "sleeping"
+    assert (
+        program.deploy(start, "await run.step('audit', note, 'audit')", "task.cancel()", WAIT)
+        == "sleeping"
+    )
     assert calls == ["audit"]
 
 
@@ -326,8 +388,14 @@ REMIND = "await run.step('remind', note, 'remind')", "return await run.ask('Appr
     ("old", "new"),
     [
         (["await run.sleep(30 * DAY)"], [AUDIT, "await run.sleep(29 * DAY)"]),
-        (["await run.sleep(30 * DAY + random.random())"], [AUDIT, "await run.sleep(30 * DAY + random.random())"]),
-        (["await run.step('old', int)", "await run.sleep(30 * DAY)"], ["await run.sleep(29 * DAY)"]),
+        (
+            ["await run.sleep(30 * DAY + random.random())"],
+            [AUDIT, "await run.sleep(30 * DAY + random.random())"],
+        ),
+        (
+            ["await run.step('old', int)", "await run.sleep(30 * DAY)"],
+            ["await run.sleep(29 * DAY)"],
+        ),
         (["await run.sleep(30 * DAY)"], ["await run.sleep(30 * DAY, key='trial')"]),
         (["await run.receive(timeout=30 * DAY)"], [AUDIT, "await run.receive(timeout=29 * DAY)"]),
     ],
@@ -349,7 +417,11 @@ def test_a_sleep_in_progress_keeps_its_start_if_a_person_says_so(program, new, e
     program.deploy("await run.sleep(10 * DAY)")
     assert "Keep its end" in program.deploy(AUDIT, f"await run.sleep({new} * DAY)", days=5)
     durable.answer("a", "keep")
-    assert (program.go(5), program.go(end - 0.1), program.go(end + 0.1)) == ("sleeping", "sleeping", None)
+    assert (program.go(5), program.go(end - 0.1), program.go(end + 0.1)) == (
+        "sleeping",
+        "sleeping",
+        None,
+    )
 
 
 def test_a_kept_receive_keeps_its_message_in_later_replays(program):
@@ -364,7 +436,10 @@ def test_an_added_sleep_needs_no_person_if_the_recorded_one_is_still_in_the_code
     program.deploy(*old)
     assert program.go(days=31) == "Approve?"
     durable.answer("a", "yes")
-    assert (program.deploy(AUDIT, "await run.sleep(DAY)", *old), program.go(days=2)) == ("sleeping", "yes")
+    assert (program.deploy(AUDIT, "await run.sleep(DAY)", *old), program.go(days=2)) == (
+        "sleeping",
+        "yes",
+    )
 
 
 def test_a_removed_sleep_does_not_end_an_equal_one_after_the_next_question(program):
@@ -385,7 +460,9 @@ def test_a_receive_does_not_get_the_timeout_of_a_removed_one(program):
 def test_a_message_goes_to_two_receives_only_if_a_person_allows_it(program):
     program.deploy("await run.receive()", WAIT)
     program.send("first")
-    assert "added receive" in program.deploy("return [await run.receive(timeout=DAY), await run.receive()]")
+    assert "added receive" in program.deploy(
+        "return [await run.receive(timeout=DAY), await run.receive()]"
+    )
     assert (program.answer("again"), program.send("second")) == ("sleeping", ["first", "second"])
 
 
@@ -397,7 +474,11 @@ def test_an_added_receive_with_a_key_waits_for_a_new_message(program):
 
 
 def test_computed_timeouts_keep_the_order_of_messages(program):
-    lines = "found = [await run.receive(timeout=days * DAY) for days in LEFT.pop()]", WAIT, "return found"
+    lines = (
+        "found = [await run.receive(timeout=days * DAY) for days in LEFT.pop()]",
+        WAIT,
+        "return found",
+    )
     program.deploy(*lines, top="LEFT = [(1, 1), (2, 1), (2, 1)]")
     durable.send("a", "first")
     assert (program.send("second"), program.go(days=901)) == ("sleeping", ["first", "second"])
@@ -427,24 +508,40 @@ def test_a_message_before_the_deadline_wins_after_an_outage(program, wait):
 
 
 @pytest.mark.parametrize(
-    "wait", ["await asyncio.to_thread(time.sleep, 1)", "for _ in range(20): await asyncio.sleep(0.05)"], ids=["thread", "poll"]
+    "wait",
+    ["await asyncio.to_thread(time.sleep, 1)", "for _ in range(20): await asyncio.sleep(0.05)"],
+    ids=["thread", "poll"],
 )
 def test_a_receive_does_not_stop_a_task_that_waits_outside_of_steps(program, wait):
-    lines = "reply = asyncio.ensure_future(run.receive())", wait, "await run.step('send', note, 'mail')", "await reply"
+    lines = (
+        "reply = asyncio.ensure_future(run.receive())",
+        wait,
+        "await run.step('send', note, 'mail')",
+        "await reply",
+    )
     assert (program.deploy(*lines, top="import time"), calls) == ("sleeping", ["mail"])
 
 
 @pytest.mark.parametrize(
-    "wait", ["first(run.sleep(DAY), run.call(page))", "asyncio.wait_for((await run.spawn(page)).result(), DAY)"]
+    "wait",
+    [
+        "first(run.sleep(DAY), run.call(page))",
+        "asyncio.wait_for((await run.spawn(page)).result(), DAY)",
+    ],
 )
 def test_a_child_that_ended_before_the_deadline_wins_after_an_outage(program, db, wait):
-    program.deploy(f"return await {wait}", top=f"{FIRST}@durable.workflow\ndef page(run):\n    return 'in time'")
+    program.deploy(
+        f"return await {wait}",
+        top=f"{FIRST}@durable.workflow\ndef page(run):\n    return 'in time'",
+    )
     advance(db, sys.modules["ruled"].page, max(run.id for run in durable.list("a")))
     assert program.go(days=2) == "in time"
 
 
 def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
-    program.deploy("await run.receive()", "await run.step('close', durable.send, 'a', 'in the inbox')")
+    program.deploy(
+        "await run.receive()", "await run.step('close', durable.send, 'a', 'in the inbox')"
+    )
     durable.send("a", "read")
     program.send("in the state")
     assert str(durable.status("a")).endswith("is done, with 2 unread messages")
@@ -460,20 +557,29 @@ def test_the_status_counts_the_messages_that_a_run_has_not_read(program):
     ids=["after an earlier timer", "during the save"],
 )
 def test_a_message_for_a_receive_that_the_workflow_has_left_behind_is_unread(program, wait):
-    program.deploy("await run.ask('Begin?')", "reply = asyncio.ensure_future(run.receive())", wait, "return reply.done()")
+    program.deploy(
+        "await run.ask('Begin?')",
+        "reply = asyncio.ensure_future(run.receive())",
+        wait,
+        "return reply.done()",
+    )
     durable.send("a", "late")
     assert (program.answer("yes"), durable.status("a").unread) in [(False, 1), (True, 0)]
 
 
 def test_many_waiting_children_are_listed_replayed_and_cancelled(program, db):
     child = "@durable.workflow\ndef page(run, number):\n    return number"
-    program.deploy("await asyncio.gather(*(run.call(page, number) for number in range(40)))", top=child)
+    program.deploy(
+        "await asyncio.gather(*(run.call(page, number) for number in range(40)))", top=child
+    )
     assert len(db.agent("runs/a").load()["steps"]) < len(durable.status("a").steps) == 40
     first = durable.status("a").steps["(call page)"].split("'")[1]
     advance(db, sys.modules["ruled"].page, first, args=[0])
     assert (program.go(), len(durable.status("a").steps)) == ("sleeping", 39)
     durable.cancel("a")
-    assert sorted(run.state for run in durable.list("a", ended=True)) == ["cancelled"] * 40 + ["done"]
+    assert sorted(run.state for run in durable.list("a", ended=True)) == ["cancelled"] * 40 + [
+        "done"
+    ]
 
 
 TRACE = """
@@ -484,7 +590,9 @@ class Trace:
 
 
 def test_an_argument_with_a_random_attribute_keeps_its_record_beside_a_queued_task(program):
-    top = TRACE + ACCOUNT.replace("SESSION", "0").replace("OPTIONS", "").replace("balance(self)", "balance(self, trace)")
+    top = TRACE + ACCOUNT.replace("SESSION", "0").replace("OPTIONS", "").replace(
+        "balance(self)", "balance(self, trace)"
+    )
     lines = [
         "trace, ready = Trace(), asyncio.Event()",
         "async def second():",
@@ -513,8 +621,13 @@ async def talk(agent, slots):
     async with slots:
         return [await agent.think({argument}) for _ in range(4)]
 """
-    lines = "slots = asyncio.Semaphore()", "found = await asyncio.gather(*(talk(Agent(name), slots) for name in 'ab'))"
-    program.deploy(*lines, "found += [await talk(Agent('c'), slots)]", WAIT, "return sum(found, [])", top=top)
+    lines = (
+        "slots = asyncio.Semaphore()",
+        "found = await asyncio.gather(*(talk(Agent(name), slots) for name in 'ab'))",
+    )
+    program.deploy(
+        *lines, "found += [await talk(Agent('c'), slots)]", WAIT, "return sum(found, [])", top=top
+    )
     assert (program.go(days=901), len(calls)) == (calls, 12)
 
 
@@ -527,14 +640,25 @@ def test_an_idle_task_does_not_hide_changed_arguments(program):
 def test_changed_timeouts_do_not_swap_messages_unnoticed(program):
     program.deploy("for days in 1, 2: await run.receive(timeout=days * DAY)", WAIT)
     program.send("first"), program.send("second")
-    assert "older message" in program.deploy("for days in 2, 3: await run.receive(timeout=days * DAY)", WAIT)
+    assert "older message" in program.deploy(
+        "for days in 2, 3: await run.receive(timeout=days * DAY)", WAIT
+    )
 
 
 @pytest.mark.parametrize(
-    "wait", ["asyncio.wait_for(asyncio.ensure_future(run.receive()), DAY)", "asyncio.wait_for(run.receive(), DAY)"]
+    "wait",
+    [
+        "asyncio.wait_for(asyncio.ensure_future(run.receive()), DAY)",
+        "asyncio.wait_for(run.receive(), DAY)",
+    ],
 )
 def test_a_timeout_in_a_long_loop_outlasts_the_process(program, wait):
-    program.deploy("try:", f"    while True: await {wait}", "except asyncio.TimeoutError:", "    return 'quiet'")
+    program.deploy(
+        "try:",
+        f"    while True: await {wait}",
+        "except asyncio.TimeoutError:",
+        "    return 'quiet'",
+    )
     for number in range(12):
         durable.send("a", number)
     assert (program.go(), program.go(days=2)) == ("sleeping", "quiet")

@@ -48,7 +48,9 @@ def started(db: Hawser, series: Series, days: float) -> list[str]:
 
 
 def test_a_series_keeps_its_local_time_and_skips_what_it_has_missed(db: Hawser) -> None:
-    since = datetime.datetime(2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))  # summer time begins on 28 March
+    since = datetime.datetime(
+        2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")
+    )  # summer time begins on 28 March
     series = Series("n", DAY, since, catch_up=False)
     assert [started(db, series, days) for days in (0, 0.5, 1, 1, 2, 9)] == [
         [],
@@ -75,7 +77,9 @@ def test_a_series_recovers_from_a_clock_that_was_ahead(db: Hawser) -> None:
 
 
 def daily(hour: int, **options: Any) -> Series:
-    return Series("n", DAY, datetime.datetime(2027, 1, 1, hour, tzinfo=UTC), catch_up=False, **options)
+    return Series(
+        "n", DAY, datetime.datetime(2027, 1, 1, hour, tzinfo=UTC), catch_up=False, **options
+    )
 
 
 def simulate(db: Hawser, workers: list[Series], start: int, end: int) -> list[str]:
@@ -98,7 +102,9 @@ def simulate(db: Hawser, workers: list[Series], start: int, end: int) -> list[st
         (13, 9, ["26T13:00", "27T09:00"]),
     ],
 )
-def test_a_moved_time_of_day_gives_one_run_per_day(db: Hawser, old: int, new: int, expected: list[str]) -> None:
+def test_a_moved_time_of_day_gives_one_run_per_day(
+    db: Hawser, old: int, new: int, expected: list[str]
+) -> None:
     assert simulate(db, [daily(old)], 0, 2) + simulate(db, [daily(new)], 2, 36) == expected
 
 
@@ -129,29 +135,52 @@ def test_a_series_from_now_keeps_the_time_of_its_first_worker(db: Hawser) -> Non
         periods: list[datetime.datetime] = []
         series = Series("n", DAY, datetime.datetime.now(UTC), catch_up=False)
         now = datetime.datetime.now(UTC) + days * DAY
-        series.schedule = series.schedule.anchored(now)  # as if the process had started that much later
+        series.schedule = series.schedule.anchored(
+            now
+        )  # as if the process had started that much later
         now += SECOND
         while series.advance(db, lambda _, period: periods.append(period), now) <= now:
             pass
         return periods
 
-    periods = [period for tenth in range(0, 33, 4) for period in restart(tenth / 10 + 0.01 * bool(tenth))]
+    periods = [
+        period for tenth in range(0, 33, 4) for period in restart(tenth / 10 + 0.01 * bool(tenth))
+    ]
     assert [period - periods[0] for period in periods] == [0 * DAY, DAY, 2 * DAY]
 
 
-def test_a_second_workflow_is_refused_and_a_renamed_one_takes_over(db: Hawser, caplog: pytest.LogCaptureFixture) -> None:
-    old, new = (Series("n", 2 * SECOND, None, catch_up=False, workflow=name) for name in ("jobs:old", "jobs:new"))
+def test_a_second_workflow_is_refused_and_a_renamed_one_takes_over(
+    db: Hawser, caplog: pytest.LogCaptureFixture
+) -> None:
+    old, new = (
+        Series("n", 2 * SECOND, None, catch_up=False, workflow=name)
+        for name in ("jobs:old", "jobs:new")
+    )
     runs: list[tuple[str, int]] = []
     for second in range(50):
         now = NOON + second * SECOND
         for series in [old] if second < 1 else [new, old] if second < 25 else [new]:
-            while series.advance(db, lambda _, period, s=series: runs.append((s._workflow, period.second)), now) <= now:
+            while (
+                series.advance(
+                    db, lambda _, period, s=series: runs.append((s._workflow, period.second)), now
+                )
+                <= now
+            ):
                 pass
-    assert runs == [("jobs:old" if second < 25 else "jobs:new", second) for second in range(2, 50, 2)]
-    assert caplog.text.count("series 'n' is already used by workflow 'jobs:old', so workflow 'jobs:new' does not run") == 1
+    assert runs == [
+        ("jobs:old" if second < 25 else "jobs:new", second) for second in range(2, 50, 2)
+    ]
+    assert (
+        caplog.text.count(
+            "series 'n' is already used by workflow 'jobs:old', so workflow 'jobs:new' does not run"
+        )
+        == 1
+    )
 
 
-def test_workflows_that_share_a_name_at_different_times_both_run(db: Hawser, caplog: pytest.LogCaptureFixture) -> None:
+def test_workflows_that_share_a_name_at_different_times_both_run(
+    db: Hawser, caplog: pytest.LogCaptureFixture
+) -> None:
     workers = [daily(13, workflow="jobs:a"), daily(15, workflow="jobs:b")]
     assert simulate(db, workers, 0, 28) == ["26T13:00", "26T15:00", "27T13:00", "27T15:00"]
     assert "rename one of the two series" in caplog.text
@@ -162,10 +191,16 @@ def questions(db: Hawser) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("workflow", "length", "hour"), [("b:job", DAY, 13), ("b:job", HOUR, 13), ("a:job", DAY, 15), ("a:job", HOUR, 13)]
+    ("workflow", "length", "hour"),
+    [("b:job", DAY, 13), ("b:job", HOUR, 13), ("a:job", DAY, 15), ("a:job", HOUR, 13)],
 )
-def test_a_person_is_asked_about_two_series_with_one_name(db: Hawser, workflow: str, length: datetime.timedelta, hour: int) -> None:
-    workers = [daily(13, workflow="a:job"), Series("n", length, NOON.replace(day=1, hour=hour), catch_up=False, workflow=workflow)]
+def test_a_person_is_asked_about_two_series_with_one_name(
+    db: Hawser, workflow: str, length: datetime.timedelta, hour: int
+) -> None:
+    workers = [
+        daily(13, workflow="a:job"),
+        Series("n", length, NOON.replace(day=1, hour=hour), catch_up=False, workflow=workflow),
+    ]
     for start in (0, 24):  # the question returns for as long as the conflict lasts
         simulate(db, workers, start, start + 4)
         [question] = questions(db)
@@ -183,7 +218,9 @@ def test_equal_workers_and_completed_deploys_ask_nothing(db: Hawser) -> None:
 
 
 def test_the_workers_of_two_programs_report_their_series_with_one_name(db: Any) -> None:
-    first, second = (durable.workflow(name=name)(lambda run, period: None) for name in ("first", "second"))
+    first, second = (
+        durable.workflow(name=name)(lambda run, period: None) for name in ("first", "second")
+    )
     first.every("tick", SECOND)
     second.every("tick", 2 * SECOND)
     with working(db, first), working(db, second):
@@ -218,7 +255,9 @@ def test_a_period_is_skipped_while_the_previous_run_is_active(db: Hawser) -> Non
             raise ValueError("failed")
 
     def runs_after(days: int) -> list[str]:
-        series = daily(0, workflow=job.full_name, skip_if_running=True)  # each day has another worker
+        series = daily(
+            0, workflow=job.full_name, skip_if_running=True
+        )  # each day has another worker
         while series.advance(db, job.start, NOON + days * DAY) <= NOON + days * DAY:
             pass
         return [run.id[10:12] for run in durable.list("n", ended=True)]
@@ -265,7 +304,9 @@ def test_mistakes_in_a_series_are_refused(db: Hawser) -> None:
 
 def test_arguments_may_have_names(db: Hawser) -> None:
     @durable.workflow
-    async def order(run: durable.AsyncRun, number: int, note: str = "", *, due: datetime.datetime) -> list[Any]:
+    async def order(
+        run: durable.AsyncRun, number: int, note: str = "", *, due: datetime.datetime
+    ) -> list[Any]:
         return [number, note, due]
 
     order.start("a", number=17, due=NOON)
@@ -298,18 +339,25 @@ def test_a_decorator_may_add_arguments(db: Hawser) -> None:
     def order(run: durable.Run, number: int, shop: str) -> str:
         return f"{shop} {number}"
 
-    assert durable.workflow(functools.wraps(order)(lambda *args: order(*args, "shop"))).run("a", 17) == "shop 17"
+    assert (
+        durable.workflow(functools.wraps(order)(lambda *args: order(*args, "shop"))).run("a", 17)
+        == "shop 17"
+    )
 
 
 def test_a_repeated_start_tries_no_save(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
     """The cluster would refuse the save, and keep the refusal in its history."""
     job = durable.workflow(lambda run: 7)
     assert job.run("a") == 7
-    monkeypatch.setattr("hawserdb.Agent.save", lambda *_, **__: pytest.fail("the start has tried a save"))
+    monkeypatch.setattr(
+        "hawserdb.Agent.save", lambda *_, **__: pytest.fail("the start has tried a save")
+    )
     assert job.run("a") == 7
 
 
-def test_labels_name_the_running_step_and_the_question(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_labels_name_the_running_step_and_the_question(
+    db: Hawser, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 0)  # every attempt saves its start
     seen: list[list[str | None]] = []
 
@@ -338,7 +386,9 @@ def test_labels_name_the_running_step_and_the_question(db: Hawser, monkeypatch: 
 
 def test_a_worker_holds_a_lock_for_each_workflow(db: Hawser) -> None:
     name = lock_of("shop/main:ü b%")
-    assert name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"  # must match the name that the nodes compute
+    assert (
+        name == "runs/workflows/shop%2Fmain:%C3%BC%20b%"
+    )  # must match the name that the nodes compute
     presence = Presence(db, ["shop/main:ü b%"])
 
     def holders() -> int:

@@ -46,7 +46,11 @@ class Week:
 
     def time(self, text):
         day, clock = text.split()
-        return self.monday + DAYS.index(day) * DAY + datetime.timedelta(hours=int(clock[:2]), minutes=int(clock[3:]))
+        return (
+            self.monday
+            + DAYS.index(day) * DAY
+            + datetime.timedelta(hours=int(clock[:2]), minutes=int(clock[3:]))
+        )
 
     def go_to(self, text, kit=None):
         (kit or self.kit).advance(self.time(text) - self.kit.now())
@@ -81,7 +85,12 @@ class Week:
         return sorted(self.runs, key=self.time)
 
     def locks(self):
-        return [lock["name"] for lock in self.kit.call("GET", "locks", query={"prefix": "runs/series/n"}).json()["holdings"]]
+        return [
+            lock["name"]
+            for lock in self.kit.call("GET", "locks", query={"prefix": "runs/series/n"}).json()[
+                "holdings"
+            ]
+        ]
 
 
 @pytest.mark.parametrize("catch_up", [False, True])
@@ -138,7 +147,9 @@ def test_the_schedule_that_survives_a_rollback_is_recorded_again(week):
 
 
 @pytest.mark.parametrize("catch_up", [False, True])
-@pytest.mark.parametrize("ending", ["worker", "worker before an outage", "deletion", "deletion before the first run"])
+@pytest.mark.parametrize(
+    "ending", ["worker", "worker before an outage", "deletion", "deletion before the first run"]
+)
 def test_a_series_that_is_added_again_begins_with_the_next_period(week, ending, catch_up):
     has_run = ending != "deletion before the first run"
     week.work_until("Mon 15:00" if has_run else "Mon 01:00", "0 9 * * *", catch_up=catch_up)
@@ -146,7 +157,9 @@ def test_a_series_that_is_added_again_begins_with_the_next_period(week, ending, 
         week.work_until("Thu 15:00", None)
     elif ending == "worker before an outage":
         with week.worker(None):
-            until(lambda: "hawser.finished" in week.kit.agent("runs/.series/n").show().version.labels)
+            until(
+                lambda: "hawser.finished" in week.kit.agent("runs/.series/n").show().version.labels
+            )
         week.go_to("Thu 15:00")
     else:
         week.kit.agent("runs/.series/n").delete()
@@ -217,7 +230,9 @@ def test_workers_hold_a_lock_for_each_definition_of_a_series(week, other, defini
     """The doctor reports a series that has several of these locks."""
 
     def holders():
-        return sum(len(week.kit.call("GET", f"locks/{name}").json()["holders"]) for name in week.locks())
+        return sum(
+            len(week.kit.call("GET", f"locks/{name}").json()["holders"]) for name in week.locks()
+        )
 
     with week.worker(DAY), week.worker(**other):
         until(lambda: holders() == 2)
@@ -226,11 +241,15 @@ def test_workers_hold_a_lock_for_each_definition_of_a_series(week, other, defini
 
 
 @pytest.mark.parametrize("period", [DAY, 5 * HOUR, "30 2 * * sat,sun"])
-@pytest.mark.parametrize("zone", [UTC, zoneinfo.ZoneInfo("Europe/Berlin"), datetime.timezone(-3 * HOUR)])
+@pytest.mark.parametrize(
+    "zone", [UTC, zoneinfo.ZoneInfo("Europe/Berlin"), datetime.timezone(-3 * HOUR)]
+)
 def test_a_stored_schedule_has_the_periods_of_its_declaration(period, zone):
     declared = schedule.declare(period, datetime.datetime(2027, 3, 28, 2, 30, tzinfo=zone))
     stored = schedule.parse(declared.text)
-    moments = [datetime.datetime(2027, 1, 1, tzinfo=UTC) + number * 17 * DAY for number in range(25)]
+    moments = [
+        datetime.datetime(2027, 1, 1, tzinfo=UTC) + number * 17 * DAY for number in range(25)
+    ]
     assert [*map(stored.after, moments)] == [*map(declared.after, moments)]
 
 

@@ -15,9 +15,9 @@ from hawserdb import Invalid, durable
 
 __all__ = ["program"]
 
-KEYED = TOP.replace("key = new_key()", "key = run.sync.step('key', lambda: uuid.uuid4().hex)").replace(
-    "key = await async_key()", "key = await run.step('key', async_key.__wrapped__)"
-)
+KEYED = TOP.replace(
+    "key = new_key()", "key = run.sync.step('key', lambda: uuid.uuid4().hex)"
+).replace("key = await async_key()", "key = await run.step('key', async_key.__wrapped__)")
 # The branch "a" uses the key and the run sleeps. In the next execution, "b" arrives first.
 STAGGERED = """
 import uuid
@@ -70,7 +70,12 @@ def test_branches_that_repeat_a_key_get_their_own_results(program, expression, c
 def stagger(program, slots):
     bills = "(bill(run, order, bool(calls), slots) for order in 'ab')"
     assert (
-        program.deploy(f"slots = asyncio.Semaphore({slots})", f"return await asyncio.gather(*{bills})", top=STAGGERED) == "sleeping"
+        program.deploy(
+            f"slots = asyncio.Semaphore({slots})",
+            f"return await asyncio.gather(*{bills})",
+            top=STAGGERED,
+        )
+        == "sleeping"
     )
 
 
@@ -96,14 +101,20 @@ def test_a_repeated_key_keeps_its_order_if_a_deploy_shifts_the_tasks(program, ol
 
 
 def test_distinct_keys_keep_their_results_in_other_branches(program):
-    lines = "found = await asyncio.gather(*(run.step(name, note, name) for name in ORDERS.pop()))", WAIT, "return found"
+    lines = (
+        "found = await asyncio.gather(*(run.step(name, note, name) for name in ORDERS.pop()))",
+        WAIT,
+        "return found",
+    )
     program.deploy(*lines, top="ORDERS = ['dcba', 'abc']")
     assert (program.go(days=901), sorted(calls)) == ([*"dcba"], [*"abcd"])
 
 
 def test_unnumbered_branches_must_not_use_one_key_at_the_same_time(program):
     with pytest.raises(Invalid, match="two steps with the key 'key'"):
-        program.deploy("for each in asyncio.as_completed({run.step('key', int), run.step('key', int)}): await each")
+        program.deploy(
+            "for each in asyncio.as_completed({run.step('key', int), run.step('key', int)}): await each"
+        )
 
 
 def test_a_step_with_a_computed_key_does_not_run_again_behind_a_semaphore(program):
@@ -120,8 +131,13 @@ def test_a_step_with_a_computed_key_does_not_run_again_behind_a_semaphore(progra
     assert ("has not come to 'charge" in program.go(), calls) == (True, ["a"])
 
 
-@pytest.mark.parametrize("charge", ["await fetch(name)", "pay(name)", "await run.step(name, lambda: note(name))"])
-@pytest.mark.parametrize("before", ["[await asyncio.sleep(0) for _ in range('dcba'.index(name))]", "await run.sleep(HOURS[name])"])
+@pytest.mark.parametrize(
+    "charge", ["await fetch(name)", "pay(name)", "await run.step(name, lambda: note(name))"]
+)
+@pytest.mark.parametrize(
+    "before",
+    ["[await asyncio.sleep(0) for _ in range('dcba'.index(name))]", "await run.sleep(HOURS[name])"],
+)
 def test_unchanged_code_continues_behind_a_semaphore_without_a_question(program, charge, before):
     top = "HOURS = dict(zip('dcba', range(3600, DAY, 3600)))\npay = durable.step(note)\n"
     top += "@durable.step\nasync def fetch(name):\n    return note(name)"
@@ -159,16 +175,25 @@ def test_equal_calls_for_items_in_any_order_warn_and_ask(program, expression, ca
     assert ("may get each other's results" in program.go(days=901), len(calls)) == (True, 3)
 
 
-@pytest.mark.parametrize("way", ["with_queue(bill)", "with_submissions(bill, as_completed)", "in_loop(bill)"])
+@pytest.mark.parametrize(
+    "way", ["with_queue(bill)", "with_submissions(bill, as_completed)", "in_loop(bill)"]
+)
 def test_distinct_calls_for_items_in_any_order_need_no_person(program, way, caplog):
-    top = UNORDERED + TOP.replace("as_completed = completed = ", "completed = ") + "def bill(order): return charge(order, '')"
+    top = (
+        UNORDERED
+        + TOP.replace("as_completed = completed = ", "completed = ")
+        + "def bill(order): return charge(order, '')"
+    )
     begin(program, f"{way} + [len(new_key() + new_key())]", top=top)
     assert (program.go(days=901), len(calls)) == ([[*"abc", 64]] * 2, 3)
     assert "cannot tell" not in caplog.text
 
 
 def decide_twice(program, operation):
-    lines = f"async def decide(): return await {operation}", "done = asyncio.as_completed({decide(), decide()})"
+    lines = (
+        f"async def decide(): return await {operation}",
+        "done = asyncio.as_completed({decide(), decide()})",
+    )
     program.deploy(*lines, "return sorted(await asyncio.gather(*done))")
 
 
@@ -193,13 +218,19 @@ def test_unnumbered_branches_get_recorded_messages_only_if_a_person_allows_it(pr
 
 
 @pytest.mark.parametrize("wait", ["sleep(30 * DAY{})", "receive(timeout=30 * DAY{})"])
-@pytest.mark.parametrize(("new_key", "answer"), [(", key='new'", "keep"), (", key='new'", "again"), ("", "keep")])
-def test_a_finished_wait_with_another_key_starts_again_only_if_a_person_says_so(program, wait, new_key, answer):
+@pytest.mark.parametrize(
+    ("new_key", "answer"), [(", key='new'", "keep"), (", key='new'", "again"), ("", "keep")]
+)
+def test_a_finished_wait_with_another_key_starts_again_only_if_a_person_says_so(
+    program, wait, new_key, answer
+):
     old = "await run." + wait.format(", key='old'")
     program.deploy(old, *REMIND, WAIT)
     assert program.go(days=31) == "Approve?"
     durable.answer("a", "yes")
-    assert "Keep its end, or wait again?" in program.deploy(AUDIT, "await run." + wait.format(new_key), *REMIND)
+    assert "Keep its end, or wait again?" in program.deploy(
+        AUDIT, "await run." + wait.format(new_key), *REMIND
+    )
     assert program.answer(answer) == ("yes" if answer == "keep" else "sleeping")
 
 
@@ -207,7 +238,11 @@ def test_a_renamed_sleep_in_progress_keeps_its_end_also_after_a_rollback(program
     program.deploy("await run.sleep(10 * DAY, key='old')")
     assert "Keep its end" in program.deploy("await run.sleep(10 * DAY, key='new')", days=5)
     durable.answer("a", "keep")
-    assert program.go(5) == program.deploy("await run.sleep(10 * DAY, key='old')", days=9) == "sleeping"
+    assert (
+        program.go(5)
+        == program.deploy("await run.sleep(10 * DAY, key='old')", days=9)
+        == "sleeping"
+    )
     assert program.deploy("await run.sleep(10 * DAY, key='new')", days=10.1) is None
 
 

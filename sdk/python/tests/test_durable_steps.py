@@ -73,7 +73,10 @@ class Bench:
             except StopIteration as end:
                 return end.value
 
-        found = durable.workflow(program if self.is_async or not inspect.iscoroutinefunction(program) else blocking, name=self.id)
+        found = durable.workflow(
+            program if self.is_async or not inspect.iscoroutinefunction(program) else blocking,
+            name=self.id,
+        )
         found.start(self.id, *args, hawser=self.hawser)
         return found
 
@@ -85,7 +88,9 @@ class Bench:
         return " | ".join(self.questions())
 
     def questions(self) -> list[str]:
-        return [text for text, asked in self.agent.load()["questions"].items() if "answer" not in asked]
+        return [
+            text for text, asked in self.agent.load()["questions"].items() if "answer" not in asked
+        ]
 
     def answer(self, value: Any, question: str = "") -> None:
         durable.answer(self.id, value, question=question, hawser=self.hawser)
@@ -107,7 +112,9 @@ def test_again_repeats_only_the_step_that_ended_the_run(bench: Bench) -> None:
 
     async def order(run: Any) -> Any:
         try:
-            return await run.step("old", bench.call("old", Declined("limit, password=hunter22"), "paid twice"))
+            return await run.step(
+                "old", bench.call("old", Declined("limit, password=hunter22"), "paid twice")
+            )
         except Declined as error:
             seen.append(str(error))
             try:
@@ -149,7 +156,9 @@ def test_a_bug_in_a_handler_repeats_no_step(bench: Bench) -> None:
 
 def test_once_is_repeated_only_by_an_answer(bench: Bench) -> None:
     async def order(run: Any) -> Any:
-        return await run.step("pay", bench.call("pay", ConnectionError("reset"), "paid"), once=True, retries=3)
+        return await run.step(
+            "pay", bench.call("pay", ConnectionError("reset"), "paid"), once=True, retries=3
+        )
 
     for _ in range(2):
         with pytest.raises(ConnectionError, match="reset"):
@@ -161,7 +170,12 @@ def test_once_is_repeated_only_by_an_answer(bench: Bench) -> None:
 
 @pytest.mark.parametrize(
     ("error", "retries", "calls"),
-    [(TimeoutError(), None, 6), (ValueError(), None, 1), (ValueError(), 2, 3), (TimeoutError(), 0, 1)],
+    [
+        (TimeoutError(), None, 6),
+        (ValueError(), None, 1),
+        (ValueError(), 2, 3),
+        (TimeoutError(), 0, 1),
+    ],
 )
 def test_retries_end(bench: Bench, error: Exception, retries: int | None, calls: int) -> None:
     async def order(run: Any) -> Any:
@@ -188,7 +202,10 @@ def test_attempts_are_counted_across_executions(bench: Bench) -> None:
 
 def test_pauses_grow() -> None:
     policy = Policy()
-    assert all(0.75 * most <= policy.pause_after(n) <= most for n, most in [(1, 1), (2, 2), (5, 16), (5000, 60)])
+    assert all(
+        0.75 * most <= policy.pause_after(n) <= most
+        for n, most in [(1, 1), (2, 2), (5, 16), (5000, 60)]
+    )
 
 
 def test_errors_outside_of_steps_end(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -221,14 +238,20 @@ def test_a_timeout_cancels_a_coroutine(parallel: Bench) -> None:
     async def order(run: Any) -> Any:
         with contextlib.suppress(TimeoutError):
             await run.step("ask", asyncio.Event().wait, timeout=0.05, retries=0)
-        await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()}, return_exceptions=True)
+        await asyncio.gather(
+            *asyncio.all_tasks() - {asyncio.current_task()}, return_exceptions=True
+        )
         return "ended"
 
     assert parallel.go(order) == "ended"
 
 
-@pytest.mark.parametrize("policy", [{"once": True, "timeout": 0.05}, {}], ids=["once", "no timeout"])
-def test_a_late_receipt_answers_the_question(bench: Bench, policy: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "policy", [{"once": True, "timeout": 0.05}, {}], ids=["once", "no timeout"]
+)
+def test_a_late_receipt_answers_the_question(
+    bench: Bench, policy: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(steps, "LIMIT", 0.05)
     monkeypatch.setattr(monitor, "OVERDUE", 1 if not policy else 1000)
     late = threading.Event()
@@ -243,7 +266,11 @@ def test_a_late_receipt_answers_the_question(bench: Bench, policy: dict[str, Any
         finally:
             late.set()
         until(lambda: "result" in bench.agent.load())
-    assert (bench.agent.load()["result"], bench.calls, bench.questions()) == ("receipt", ["pay"], [])
+    assert (bench.agent.load()["result"], bench.calls, bench.questions()) == (
+        "receipt",
+        ["pay"],
+        [],
+    )
 
 
 def test_a_receipt_outlasts_the_claim(bench: Bench) -> None:
@@ -257,7 +284,9 @@ def test_a_receipt_outlasts_the_claim(bench: Bench) -> None:
     assert (bench.go(order), bench.calls) == ("receipt", ["pay"])
 
 
-def test_a_receipt_outlasts_an_owner_that_saves_nothing(parallel: Bench, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_receipt_outlasts_an_owner_that_saves_nothing(
+    parallel: Bench, caplog: pytest.LogCaptureFixture
+) -> None:
     bench = parallel
 
     def look() -> None:
@@ -305,10 +334,16 @@ def test_a_value_that_cannot_be_kept_costs_no_second_call(bench: Bench) -> None:
 
     amount = decimal.Decimal("1.10")
     for _ in range(2):
-        with pytest.raises(Invalid, match=r"the result of step 'pay'\['socket'\]: object cannot be kept"):
+        with pytest.raises(
+            Invalid, match=r"the result of step 'pay'\['socket'\]: object cannot be kept"
+        ):
             bench.workflow(order, amount).run(bench.id, amount, hawser=bench.hawser)
     bench.answer(b"receipt", "Step 'pay' has happened")
-    assert bench.go(order, amount) == {amount, b"receipt"} == bench.workflow(order, amount).result(bench.id, hawser=bench.hawser)
+    assert (
+        bench.go(order, amount)
+        == {amount, b"receipt"}
+        == bench.workflow(order, amount).result(bench.id, hawser=bench.hawser)
+    )
     assert bench.calls == ["pay"]
 
 
@@ -349,9 +384,16 @@ def test_steps_within_steps(hawser: testing.Server) -> None:
 
     def order(run: durable.Run) -> Any:
         def outer(name: str) -> Any:
-            return [run.step("pay", bench.call(f"pay {name}", name)), bench.call(name, ConnectionError(), "done")()]
+            return [
+                run.step("pay", bench.call(f"pay {name}", name)),
+                bench.call(name, ConnectionError(), "done")(),
+            ]
 
-        return [run.step("a", outer, "a", pause=0), run.ask("Go on?"), run.step("b", outer, "b", pause=0)]
+        return [
+            run.step("a", outer, "a", pause=0),
+            run.ask("Go on?"),
+            run.step("b", outer, "b", pause=0),
+        ]
 
     assert bench.go(order) == "Go on?"
     bench.answer("yes")
@@ -359,17 +401,27 @@ def test_steps_within_steps(hawser: testing.Server) -> None:
     assert bench.calls == ["pay a", "a", "a", "pay b", "b", "b"]
 
 
-def test_a_renamed_outer_step_does_not_repeat_its_steps(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_renamed_outer_step_does_not_repeat_its_steps(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(replay, "GRACE", 0)
     bench, key = Bench(hawser, False), "checkout"
 
     def order(run: durable.Run) -> Any:
-        return run.step(key, lambda: run.step("middle", lambda: [run.step("pay", bench.call("pay", 1)), run.ask("Ship it?")]))
+        return run.step(
+            key,
+            lambda: run.step(
+                "middle", lambda: [run.step("pay", bench.call("pay", 1)), run.ask("Ship it?")]
+            ),
+        )
 
     assert bench.go(order) == "Ship it?"
     bench.answer("yes")
     key = "buy"
-    assert bench.go(order) == "The program has changed: it runs step 'buy', and has not come to 'checkout'. Continue?"
+    assert (
+        bench.go(order)
+        == "The program has changed: it runs step 'buy', and has not come to 'checkout'. Continue?"
+    )
     key = "checkout"
     assert (bench.go(order), bench.calls) == ([1, "yes"], ["pay"])
 
@@ -385,7 +437,9 @@ def test_parallel_steps_are_replayed_in_their_order(parallel: Bench) -> None:
             raise KeyError
 
         try:
-            await asyncio.gather(run.step("slow", slow), run.step("fast", parallel.call("fast", ValueError())))
+            await asyncio.gather(
+                run.step("slow", slow), run.step("fast", parallel.call("fast", ValueError()))
+            )
         except (KeyError, ValueError) as error:
             caught.append(type(error))
         return await run.ask("Go on?")
@@ -396,7 +450,9 @@ def test_parallel_steps_are_replayed_in_their_order(parallel: Bench) -> None:
     assert caught == [ValueError, ValueError]
 
 
-def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_renamed_step_waits_for_an_answer(
+    parallel: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The keys come from data, so no file changes. A step that is added behind the recorded ones asks nothing."""
     monkeypatch.setattr(replay, "GRACE", 0)
     monkeypatch.setattr(replay, "MAX_LEAD", 1)
@@ -411,7 +467,10 @@ def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest
     assert parallel.go(order) == "Ship it?"
     parallel.answer("yes")
     keys[1] = "charge"
-    assert parallel.go(order) == "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?"
+    assert (
+        parallel.go(order)
+        == "The program has changed: it runs step 'charge', and has not come to 'pay'. Continue?"
+    )
     assert "charge" not in parallel.calls
     parallel.answer("continue")
     assert parallel.go(order) == "yes"
@@ -419,7 +478,9 @@ def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest
 
 
 @pytest.mark.parametrize("is_handler", [True, False], ids=["in its handler", "after it"])
-def test_a_step_behind_a_failure_is_not_renamed_unnoticed(bench: Bench, is_handler: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_step_behind_a_failure_is_not_renamed_unnoticed(
+    bench: Bench, is_handler: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(replay, "GRACE", 0)
     monkeypatch.setattr(replay, "MAX_LEAD", 0)
     key = "refund"
@@ -454,7 +515,9 @@ def test_again_repeats_a_step_whose_errors_were_caught_in_part(bench: Bench) -> 
 
     async def order(run: Any) -> Any:
         try:
-            return await run.step("pay", bench.call("pay", group("two", [KeyError(), Declined()]), "paid"))
+            return await run.step(
+                "pay", bench.call("pay", group("two", [KeyError(), Declined()]), "paid")
+            )
         except group as error:
             rest = error.subgroup(Declined)  # as except* does
         raise rest
@@ -473,20 +536,30 @@ def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
     async def order(run: Any) -> Any:
         with contextlib.suppress(Answer):
             await run.step("pay", bench.call("pay", Answer({})))
-        return await run.ask("The run has failed to pay. Go on?")  # the user's own question, although it begins like Hawser's
+        return await run.ask(
+            "The run has failed to pay. Go on?"
+        )  # the user's own question, although it begins like Hawser's
 
     bench.go(order)
     bench.answer("yes")
     assert (bench.go(order), bench.calls) == ("yes", ["pay"])
 
 
-@pytest.mark.parametrize("wrong", [{"timeout": datetime.timedelta(1)}, {"timeout": 0}, {"retries": "3"}, {"pause": None}], ids=str)
+@pytest.mark.parametrize(
+    "wrong",
+    [{"timeout": datetime.timedelta(1)}, {"timeout": 0}, {"retries": "3"}, {"pause": None}],
+    ids=str,
+)
 def test_a_wrong_policy_is_named(wrong: dict[str, Any]) -> None:
-    with pytest.raises(Invalid, match=f"{next(iter(wrong))} must be a (non-negative|positive) number"):
+    with pytest.raises(
+        Invalid, match=f"{next(iter(wrong))} must be a (non-negative|positive) number"
+    ):
         Policy(**wrong)
 
 
-def test_a_suspect_run_can_wait_for_another(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_suspect_run_can_wait_for_another(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A run and the run in its step die together, so they become suspects together."""
     monkeypatch.setattr(resume, "SUSPECT_WAIT", 0.1)
     parent, child = Bench(hawser, False), Bench(hawser, False)
@@ -560,7 +633,9 @@ def test_two_programs_called_main(own_place: Any, tmp_path: pathlib.Path) -> Non
     assert own_place.agent("runs/billing").show().head == 1  # the worker has already seen the run
 
 
-def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path: pathlib.Path) -> None:
+def test_a_run_that_kills_its_worker_is_set_aside_alone(
+    own_place: Any, tmp_path: pathlib.Path
+) -> None:
     """The innocent run's step takes longer than the crashing run's, so it finishes only if the runs are isolated."""
     (tmp_path / "jobs.py").write_text(PROGRAM)
     innocent, killer, deaths = own_place.agent("runs/innocent"), own_place.agent("runs/killer"), 0
@@ -583,11 +658,16 @@ def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path
     assert "result" in innocent.load()
 
 
-def test_a_step_that_hangs_with_the_interpreter_lock_loses_the_run(own_place: Any, tmp_path: pathlib.Path) -> None:
+def test_a_step_that_hangs_with_the_interpreter_lock_loses_the_run(
+    own_place: Any, tmp_path: pathlib.Path
+) -> None:
     (tmp_path / "jobs.py").write_text(PROGRAM)
     with python("-c", "import jobs; jobs.hang.run('hang', ttl=2)", folder=tmp_path) as first:
         try:
             until((tmp_path / "hung").exists)
-            assert output(python("-c", "import jobs; print(jobs.hang.run('hang'))", folder=tmp_path)) == "second\n"
+            assert (
+                output(python("-c", "import jobs; print(jobs.hang.run('hang'))", folder=tmp_path))
+                == "second\n"
+            )
         finally:
             first.kill()

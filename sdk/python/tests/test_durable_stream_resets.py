@@ -26,14 +26,20 @@ def refund_that(interruption, *, has_rest=True, **options):
             run.stream("NOT approved.")
         return "The refund is NOT approved."
 
-    return durable.workflow(lambda run: run.step("answer", lambda: answer(run), once=True, **options))
+    return durable.workflow(
+        lambda run: run.step("answer", lambda: answer(run), once=True, **options)
+    )
 
 
-@pytest.mark.parametrize(("has_rest", "shown"), [(True, []), (False, ["The refund is "])], ids=["cut off", "complete"])
+@pytest.mark.parametrize(
+    ("has_rest", "shown"), [(True, []), (False, ["The refund is "])], ids=["cut off", "complete"]
+)
 def test_a_late_outcome_resets_its_chunks_unless_all_are_stored(db, has_rest, shown):
     def lose(run):
         run._execution.journal.claim.own.hold.release()
-        other_worker = threading.Thread(target=contextvars.Context().run, args=(advance, db, refund, "a"))
+        other_worker = threading.Thread(
+            target=contextvars.Context().run, args=(advance, db, refund, "a")
+        )
         other_worker.start()
         other_worker.join()
         assert durable.status("a").state == "waiting"

@@ -21,4 +21,11 @@ def test_a_run_joins_pairs_inside_and_outside_of_steps(db):
         run.stream("\ude01")
 
     advance(db, split, "split")
-    assert trace(read(db.agent("runs/split"))) == ["a", "b", "\U0001f600", "\ufffd", "\U0001f601", "<end>"]
+    assert trace(read(db.agent("runs/split"))) == [
+        "a",
+        "b",
+        "\U0001f600",
+        "\ufffd",
+        "\U0001f601",
+        "<end>",
+    ]

@@ -26,7 +26,11 @@ CASES: dict[str, tuple[list[tuple[str, Any]], list[str], Any]] = {
     "new": ([SHIP], ["pack", "pack", "pay", "ship"], [DAY, "receipt", 2, 3]),
     "asks": ([SHIP], ["ship"], [DAY, "receipt", 2, 3]),
     "in-doubt": ([("Step 'pay' began", "found"), SHIP], ["ship"], [DAY, "found", 2, 3]),
-    "failed": ([("The run has failed", "again"), SHIP], ["pack", "pack", "pay", "ship"], [DAY, "receipt", 2, 3]),
+    "failed": (
+        [("The run has failed", "again"), SHIP],
+        ["pack", "pack", "pay", "ship"],
+        [DAY, "receipt", 2, 3],
+    ),
     "died": ([], ["ship"], [DAY, "receipt", 2, 3]),
     "done": ([], [], [DAY, "receipt", 2, 3]),
     "decimal": ([("The run has failed", "again")], ["price"], "9.90"),
@@ -39,7 +43,9 @@ RUNS = json.loads(old_shop.RUNS.read_text())
 
 
 @pytest.fixture
-def old(hawser: testing.Server, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+def old(
+    hawser: testing.Server, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Any]:
     monkeypatch.setattr(worker, "YIELD", 0)
     monkeypatch.setattr(replay, "GRACE", 0.2 if "caught" in request.node.name else 60)
     old_shop.calls.clear()
@@ -49,7 +55,9 @@ def old(hawser: testing.Server, request: pytest.FixtureRequest, monkeypatch: pyt
 
 def restore(hawser: Hawser, run: str) -> None:
     found = RUNS[f"runs/{run}"]
-    hawser.agent(f"runs/{run}")._save_encoded(found["state"].encode(), "application/json", labels=found["labels"])
+    hawser.agent(f"runs/{run}")._save_encoded(
+        found["state"].encode(), "application/json", labels=found["labels"]
+    )
 
 
 @pytest.mark.parametrize("run", CASES)
@@ -57,15 +65,29 @@ def test_an_old_run_goes_on(old: Any, run: str) -> None:
     answers, calls, result = CASES[run]
     restore(old, run)
     agent = old.agent(f"runs/{run}")
-    with working(old, old_shop.order, old_shop.price, old_shop.poll, old_shop.report, old_shop.cards):
+    with working(
+        old, old_shop.order, old_shop.price, old_shop.poll, old_shop.report, old_shop.cards
+    ):
         for question, answer in answers:
-            until(lambda q=question: any(text.startswith(q) and "answer" not in a for text, a in agent.load()["questions"].items()))
+            until(
+                lambda q=question: any(
+                    text.startswith(q) and "answer" not in a
+                    for text, a in agent.load()["questions"].items()
+                )
+            )
             durable.answer(run, answer, question=question, hawser=old)
         until(lambda: "result" in agent.load())
     assert (agent.load()["result"], old_shop.calls) == (result, calls)
-    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]  # workers of 0.1.0 need this label
+    assert (
+        agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]
+    )  # workers of 0.1.0 need this label
 
 
 def test_an_old_run_can_be_started_again(old: Any) -> None:
     restore(old, "died")
-    assert old_shop.order.run("died", datetime.date(2026, 1, 2), hawser=old) == [DAY, "receipt", 2, 3]
+    assert old_shop.order.run("died", datetime.date(2026, 1, 2), hawser=old) == [
+        DAY,
+        "receipt",
+        2,
+        3,
+    ]

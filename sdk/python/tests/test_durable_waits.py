@@ -69,7 +69,10 @@ def test_other_branches_go_on_beside_a_sleep(db: Hawser) -> None:
 def test_a_question_gets_its_default_unless_somebody_answers(db: Hawser) -> None:
     @durable.workflow
     def order(run: durable.Run) -> Any:
-        return [run.ask("Ship?", choices=["yes"], timeout=2 * DAY, default={"nobody"}), run.ask("Sure?", timeout=math.inf)]
+        return [
+            run.ask("Ship?", choices=["yes"], timeout=2 * DAY, default={"nobody"}),
+            run.ask("Sure?", timeout=math.inf),
+        ]
 
     first = advance(db, order, "late", 0)
     assert (first.state, first.questions) == ("waiting", {"Ship?": ["yes"]})
@@ -77,10 +80,15 @@ def test_a_question_gets_its_default_unless_somebody_answers(db: Hawser) -> None
     second = advance(db, order, "late", 3)
     assert (second.questions, second.wakes_at) == ({"Sure?": []}, None)
     durable.answer("late", "sure")
-    assert advance(db, order, "late", 0) == [{"nobody"}, "sure"]  # a clock that is behind changes nothing
+    assert advance(db, order, "late", 0) == [
+        {"nobody"},
+        "sure",
+    ]  # a clock that is behind changes nothing
 
     advance(db, order, "answered", 0)
-    db.call("POST", "answers/runs/answered", body=b'{"question":"Ship?","answer":"yes"}')  # as the console does
+    db.call(
+        "POST", "answers/runs/answered", body=b'{"question":"Ship?","answer":"yes"}'
+    )  # as the console does
     assert durable.status("answered").wakes_at is None
     advance(db, order, "answered", 3)
     durable.answer("answered", "sure")
@@ -99,7 +107,9 @@ def test_workers_and_callers_wake_runs(db: Any, monkeypatch: pytest.MonkeyPatch)
     advance(db, nap, "before the worker", 0)
     with working(db, nap):
         nap.start("new")
-        assert [nap.result(run, timeout=120) for run in ("before the worker", "new")] == ["by itself"] * 2
+        assert [nap.result(run, timeout=120) for run in ("before the worker", "new")] == [
+            "by itself"
+        ] * 2
 
 
 def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -127,7 +137,8 @@ def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.Monke
         assert "sleeping" in {run.state for run in durable.list()}
     assert sorted(made) == ["a", "b"]
     assert re.fullmatch(
-        r"waits until .* UTC; attempt 1 has failed: ConnectionError: no mail server", durable.status("a").steps["send"]
+        r"waits until .* UTC; attempt 1 has failed: ConnectionError: no mail server",
+        durable.status("a").steps["send"],
     )
 
 
@@ -157,7 +168,12 @@ def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptu
     with working(db, order):
         order.start("a")
         waiting = in_thread(order.result, "a")
-        until(lambda: waiting.done() or re.search(r"WARNING.*result\(\) is waiting: run 'a' .* is failed", caplog.text))
+        until(
+            lambda: (
+                waiting.done()
+                or re.search(r"WARNING.*result\(\) is waiting: run 'a' .* is failed", caplog.text)
+            )
+        )
         durable.answer("a", "again")
         assert waiting.result(120) == 17
 
@@ -196,7 +212,10 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
     with pytest.raises(NotFound, match="run 'a' not found"):
         order.result("a")
     order.start("a")
-    with pytest.raises(TimeoutError, match=r"no result after 0\.05 s: run 'a' of .*order is open, and no worker is executing it"):
+    with pytest.raises(
+        TimeoutError,
+        match=r"no result after 0\.05 s: run 'a' of .*order is open, and no worker is executing it",
+    ):
         order.result("a", timeout=0.05)
     with working(db, order):
         with pytest.raises(durable.RunFailed, match="run 'a' has failed: ValueError: no number"):
@@ -214,7 +233,10 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
     with pytest.raises(Invalid, match="has no open questions"):
         durable.answer("a", "yes")
     assert db.call("GET", "waiting").json()["waiting"] == []
-    assert (list(durable.list()), [run.reason for run in durable.list(ended=True)]) == ([], ["a mistake"])
+    assert (list(durable.list()), [run.reason for run in durable.list(ended=True)]) == (
+        [],
+        ["a mistake"],
+    )
 
 
 def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> None:
@@ -234,7 +256,9 @@ def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> No
         running = pool.submit(order.run, "a")
         try:
             assert began.wait(120)
-            until(lambda: durable.status("a").steps)  # the start of a step may be saved in the background
+            until(
+                lambda: durable.status("a").steps
+            )  # the start of a step may be saved in the background
             durable.cancel("a")
             durable.cancel("a")
             assert durable.status("a").steps == {"pay": "has begun attempt 1"}
@@ -242,7 +266,11 @@ def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> No
             may_end.set()
         with pytest.raises(durable.RunCancelled):
             running.result(120)
-    assert (durable.status("a").state, db.agent("runs/a").load()["steps"]["pay"]["result"], made) == ("cancelled", "receipt", [])
+    assert (
+        durable.status("a").state,
+        db.agent("runs/a").load()["steps"]["pay"]["result"],
+        made,
+    ) == ("cancelled", "receipt", [])
 
 
 def test_a_question_appears_beside_a_step_that_runs(db: Any) -> None:
@@ -254,7 +282,9 @@ def test_a_question_appears_beside_a_step_that_runs(db: Any) -> None:
             await asyncio.to_thread(began.wait, 120)
             return await run.ask("Ship?")
 
-        return await asyncio.gather(run.step("research", lambda: began.set() or may_end.wait(120)), ask())
+        return await asyncio.gather(
+            run.step("research", lambda: began.set() or may_end.wait(120)), ask()
+        )
 
     with working(db, order):
         try:
@@ -324,5 +354,7 @@ def test_the_guide_runs(db: Any) -> None:
         exec(block, names)
     series, report = names["report"]._series["nightly"], names["report"]
     for day in (25, 26):
-        series.advance(db, report.run, datetime.datetime(2026, 12, day, 12, tzinfo=datetime.timezone.utc))
+        series.advance(
+            db, report.run, datetime.datetime(2026, 12, day, 12, tzinfo=datetime.timezone.utc)
+        )
     assert durable.status("nightly/2026-12-26T02:00:00Z").state == "done"

@@ -124,7 +124,12 @@ def test_a_stopped_worker_records_its_running_steps_and_begins_no_others(jobs, c
         jobs.allow()
         assert worker.wait(120) == 0
     status = durable.status("a")
-    assert (status.state, status.owner, status.steps, jobs.calls()) == ("open", "", {}, ["began", "paid"])
+    assert (status.state, status.owner, status.steps, jobs.calls()) == (
+        "open",
+        "",
+        {},
+        ["began", "paid"],
+    )
     with jobs.worker():
         durable.result("a", timeout=120)
     assert jobs.calls() == ["began", "paid", "shipped"]
@@ -135,7 +140,9 @@ def test_a_failure_that_the_shutdown_causes_is_no_outcome(jobs):
     with jobs.worker() as worker:
         until(jobs.calls)
         worker.terminate()
-        os.kill(int(jobs.calls()[0]), signal.SIGTERM)  # as systemd signals every process of a service
+        os.kill(
+            int(jobs.calls()[0]), signal.SIGTERM
+        )  # as systemd signals every process of a service
         assert worker.wait(120) == 0
     jobs.allow()
     with jobs.worker():
@@ -149,7 +156,11 @@ def test_a_stopped_worker_releases_a_run_that_does_not_end(db, jobs, workflow, g
         until(jobs.calls)
         worker.terminate()
         assert worker.wait(120) == 0
-    assert (durable.status("a").state, durable.status("a").owner, db.agent("runs/a").load()["starts"]) == ("open", "", 0)
+    assert (
+        durable.status("a").state,
+        durable.status("a").owner,
+        db.agent("runs/a").load()["starts"],
+    ) == ("open", "", 0)
 
 
 def test_a_step_can_terminate_the_children_that_it_forks(jobs):
@@ -211,7 +222,14 @@ def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog, m
     state["input"][0]["coupon"] = "SPRING"
     agent.save(state, labels=agent.show().version.labels)
     with working(db, sale):
-        until(lambda: "leaving run 'a' to workers with different code" in caplog.text or durable.status("a").state != "open")
+        until(
+            lambda: (
+                "leaving run 'a' to workers with different code" in caplog.text
+                or durable.status("a").state != "open"
+            )
+        )
         assert durable.status("a").state == "open"
-        monkeypatch.setattr("hawserdb.durable.worker.DECLINE", 2)  # no other worker takes the run, so the field was removed
+        monkeypatch.setattr(
+            "hawserdb.durable.worker.DECLINE", 2
+        )  # no other worker takes the run, so the field was removed
         assert durable.result("a", timeout=120) == "ignored the coupon"

@@ -88,7 +88,9 @@ def cycle() -> list[Any]:
 
 
 @pytest.mark.parametrize("make", [cycle, threading.Lock, lambda: "x" * 1_000_000])
-def test_a_result_that_cannot_be_kept_is_returned_and_never_paid_again(agent: Agent, other: Agent, make: Callable[[], Any]) -> None:
+def test_a_result_that_cannot_be_kept_is_returned_and_never_paid_again(
+    agent: Agent, other: Agent, make: Callable[[], Any]
+) -> None:
     agent.save(0)
     result = make()
     for call in (lambda: result, never):
@@ -110,8 +112,14 @@ def test_any_reason_of_a_call_that_did_not_happen_is_recorded(agent: Agent, othe
         other.effect("pay", never, on_unknown="retry")
 
 
-def test_a_receipt_outlasts_an_outage_and_the_claim(hawser: testing.Server, agent: Agent, caplog: pytest.LogCaptureFixture) -> None:
-    with Relay(hawser.url) as relay, Hawser(relay.url) as client, client.agent(agent.name).claim() as own:
+def test_a_receipt_outlasts_an_outage_and_the_claim(
+    hawser: testing.Server, agent: Agent, caplog: pytest.LogCaptureFixture
+) -> None:
+    with (
+        Relay(hawser.url) as relay,
+        Hawser(relay.url) as client,
+        client.agent(agent.name).claim() as own,
+    ):
 
         def pay() -> str:
             own.hold.release()
@@ -127,7 +135,9 @@ def test_a_receipt_outlasts_an_outage_and_the_claim(hawser: testing.Server, agen
     assert show(agent, "pay")["result"] == '"receipt"'
 
 
-def test_a_receipt_that_came_too_late_is_recorded_under_the_next_claim(agent: Agent, other: Agent) -> None:
+def test_a_receipt_that_came_too_late_is_recorded_under_the_next_claim(
+    agent: Agent, other: Agent
+) -> None:
     with agent.claim() as own:
 
         def pay() -> str:
@@ -142,25 +152,36 @@ def test_a_receipt_that_came_too_late_is_recorded_under_the_next_claim(agent: Ag
         assert own.effect("pay", never, on_unknown="retry") == "receipt"
 
 
-def test_a_beginning_whose_answer_was_lost_asks_nobody(hawser: testing.Server, agent: Agent) -> None:
+def test_a_beginning_whose_answer_was_lost_asks_nobody(
+    hawser: testing.Server, agent: Agent
+) -> None:
     agent.save(0)
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         relay.faults = ["lose"] * 10_000
         with impatient(client), pytest.raises(HawserError):
             client.agent(agent.name).effect("pay", never)
         relay.heal(lost=1)
-        assert client.agent(agent.name).effect("pay", lambda: "receipt", on_unknown="ask") == "receipt"
+        assert (
+            client.agent(agent.name).effect("pay", lambda: "receipt", on_unknown="ask") == "receipt"
+        )
 
 
 def test_calls_of_one_client_wait_for_each_other(agent: Agent) -> None:
     agent.save(0)
     calls: list[int] = []
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        results = list(pool.map(lambda n: agent.effect("pay", lambda: calls.append(n) or n, on_unknown="retry"), range(8)))  # type: ignore[func-returns-value]
+        results = list(
+            pool.map(
+                lambda n: agent.effect("pay", lambda: calls.append(n) or n, on_unknown="retry"),
+                range(8),
+            )
+        )  # type: ignore[func-returns-value]
     assert results == calls * 8
 
 
-def test_receipts_are_bounded_and_those_of_payments_go_last(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_receipts_are_bounded_and_those_of_payments_go_last(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(_receipt, "MAX_RECEIPTS", 2)
     receipts = _receipt.Receipts()
     for name, stage in (("paid", 3), ("old", 1), ("new", 1)):
@@ -169,7 +190,9 @@ def test_receipts_are_bounded_and_those_of_payments_go_last(monkeypatch: pytest.
     assert [name for _, name in receipts._kept] == ["paid", "new"]
 
 
-def test_a_coroutine_ends_its_call_after_the_claim_is_lost(hawser: testing.Server, agent: Agent) -> None:
+def test_a_coroutine_ends_its_call_after_the_claim_is_lost(
+    hawser: testing.Server, agent: Agent
+) -> None:
     calls: list[str] = []
 
     async def main() -> Any:
@@ -194,7 +217,9 @@ def test_a_coroutine_ends_its_call_after_the_claim_is_lost(hawser: testing.Serve
     assert calls == ["pay"]
 
 
-def test_a_cancelled_coroutine_that_returns_anyway_is_recorded(hawser: testing.Server, agent: Agent) -> None:
+def test_a_cancelled_coroutine_that_returns_anyway_is_recorded(
+    hawser: testing.Server, agent: Agent
+) -> None:
     async def main() -> None:
         paying = asyncio.Event()
 
@@ -249,10 +274,16 @@ def test_any_awaitable_is_awaited(hawser: testing.Server, agent: Agent) -> None:
     assert agent.effect("pay", never) == "receipt"
 
 
-def test_a_result_that_is_not_json_can_be_read(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_result_that_is_not_json_can_be_read(
+    agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The console, the command line and Go programs can record any bytes."""
     agent.save({})
-    for data, expected in [(b"paid by phone", "paid by phone"), (b"\xff\x00", b"\xff\x00"), (b"", None)]:
+    for data, expected in [
+        (b"paid by phone", "paid by phone"),
+        (b"\xff\x00", b"\xff\x00"),
+        (b"", None),
+    ]:
         monkeypatch.setattr("hawserdb._codec.result.encode_as", lambda *_, data=data: data)
         agent.effect(repr(data), lambda: "replaced")
         assert agent.effect(repr(data), never) == expected
@@ -263,7 +294,12 @@ def test_a_program_resolves_effects(agent: Agent) -> None:
     for state in ("done", "retry", "failed"):
         with pytest.raises(ZeroDivisionError):
             agent.effect(state, lambda: 1 / 0)
-        agent.resolve_effect(state, state, reason="asked the bank", result=decimal.Decimal("9.90") if state == "done" else None)
+        agent.resolve_effect(
+            state,
+            state,
+            reason="asked the bank",
+            result=decimal.Decimal("9.90") if state == "done" else None,
+        )
     assert agent.effect("done", never) == decimal.Decimal("9.90")
     assert agent.effect("retry", lambda: "called") == "called"
     with pytest.raises(EffectFailed, match="asked the bank"):

@@ -124,7 +124,11 @@ TYPED = [  # plain JSON cannot hold these, or the hint does not describe them co
 
 
 def recorded(agent, name):
-    return json.loads(agent._db.call("GET", "effects/" + agent.name, query={"id": name}).json()["effects"][0]["result"])
+    return json.loads(
+        agent._db.call("GET", "effects/" + agent.name, query={"id": name}).json()["effects"][0][
+            "result"
+        ]
+    )
 
 
 def first_and_replay(hawser, agent, value, as_):
@@ -153,7 +157,9 @@ def test_as_does_not_change_the_record(agent, value, as_):
 def test_a_result_that_does_not_match_is_recorded_and_refused(agent):
     agent.save(0)
     for call in (lambda: [{"number": "secret"}], pytest.fail):
-        with pytest.raises(Invalid, match=r"was executed.*result\[0\].number: cannot convert str to int$"):
+        with pytest.raises(
+            Invalid, match=r"was executed.*result\[0\].number: cannot convert str to int$"
+        ):
             agent.effect("pay", call, as_=list[PaymentReceipt])
     assert agent.effect("pay", pytest.fail) == [{"number": "secret"}]
 
@@ -167,7 +173,9 @@ def test_a_resolved_result_and_a_long_result_are_converted(agent):
     agent.resolve_effect("pay", "done", result={"number": 7, "other": 1}, reason="found")
     assert agent.effect("pay", pytest.fail, as_=PaymentReceipt) == PaymentReceipt(7)
     long = SignedReceipt(1, "x" * 1_100_000)
-    assert [agent.effect("long", call, as_=SignedReceipt) for call in (lambda: long, pytest.fail)] == [long, long]
+    assert [
+        agent.effect("long", call, as_=SignedReceipt) for call in (lambda: long, pytest.fail)
+    ] == [long, long]
 
 
 def test_keywords_reach_the_function(hawser, agent):
@@ -189,7 +197,12 @@ def test_keywords_reach_the_function(hawser, agent):
     agent.save([])
     assert agent.effect("agent", pay, 1, currency="EUR", name="me") == [1, "EUR", "me", False]
     assert hawser.run(agent.name, step, start=[]) == [2, "USD", "", True]
-    assert asyncio.run(AsyncHawser(hawser.url).run(agent.name, async_step, start=[])) == [3, "CHF", "", False]
+    assert asyncio.run(AsyncHawser(hawser.url).run(agent.name, async_step, start=[])) == [
+        3,
+        "CHF",
+        "",
+        False,
+    ]
 
 
 def test_a_wrong_keyword_is_refused_before_the_effect_begins(hawser, agent):

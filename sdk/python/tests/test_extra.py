@@ -23,6 +23,10 @@ MISSING = {
 def test_says_how_to_install_a_framework(module: str) -> None:
     """Import an adapter without its framework. The name of the framework's module is often not that of its package."""
     program = f"import sys; sys.modules[{MISSING[module]!r}] = None; import hawserdb.{module}"
-    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    ended = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=False
+    )
     assert ended.returncode == 1
-    assert f"pip install './sdk/python[{module.replace('_', '-')}]'" in ended.stderr.splitlines()[-1]
+    assert (
+        f"pip install './sdk/python[{module.replace('_', '-')}]'" in ended.stderr.splitlines()[-1]
+    )

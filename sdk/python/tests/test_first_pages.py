@@ -30,7 +30,18 @@ from hawserdb import Hawser, NotFound, dev, testing
 
 CHECKOUT = pathlib.Path(__file__).parents[3]
 QUICKSTART = "docs/quickstart.md"
-GUIDES = ["agents", "effects", "messages", "several-agents", "ownership", "history", "resilience", "health", "registry", "python"]
+GUIDES = [
+    "agents",
+    "effects",
+    "messages",
+    "several-agents",
+    "ownership",
+    "history",
+    "resilience",
+    "health",
+    "registry",
+    "python",
+]
 GUIDES += ["serve", "streams", "tags"]
 HAWSER = "github.com/hawserdb/hawser"
 GO_IMPORTS = ["context", "encoding/json", "errors", "fmt", "strconv", "time", HAWSER]
@@ -73,7 +84,13 @@ def environment(cluster: testing.Server, namespace: str) -> dict[str, str]:
     ports = [(urlsplit(url).port or 0) - testing.PORTS for url in cluster.url.split(",")]
     endpoints = ",".join(f"127.0.0.1:{port}" for port in ports)
     binary = str(pathlib.Path(shutil.which(dev.binary()) or "").absolute())
-    variables = {"URL": cluster.url, "ENDPOINTS": endpoints, "NAMESPACE": namespace, "TIMEOUT": "2m", "BINARY": binary}
+    variables = {
+        "URL": cluster.url,
+        "ENDPOINTS": endpoints,
+        "NAMESPACE": namespace,
+        "TIMEOUT": "2m",
+        "BINARY": binary,
+    }
     package = {"PYTHONPATH": str(pathlib.Path(hawserdb.__file__).absolute().parents[1])}
     return os.environ | package | {f"HAWSER_{name}": value for name, value in variables.items()}
 
@@ -81,7 +98,9 @@ def environment(cluster: testing.Server, namespace: str) -> dict[str, str]:
 class Reader:
     """Runs the quickstart's program for the named agent, in a separate namespace and directory."""
 
-    def __init__(self, cluster: testing.Server, folder: pathlib.Path, name: str, language: str) -> None:
+    def __init__(
+        self, cluster: testing.Server, folder: pathlib.Path, name: str, language: str
+    ) -> None:
         [program] = [block for block in blocks(QUICKSTART, language) if f'"{name}"' in block]
         self.name = name
         namespace = f"{name}-{language}"
@@ -89,14 +108,20 @@ class Reader:
         self.environment = environment(cluster, namespace)
         self.folder = folder / namespace
         self.folder.mkdir()
-        self.command = [sys.executable, "-c", program] if language == "python" else [compile_go(program, self.folder)]
+        self.command = (
+            [sys.executable, "-c", program]
+            if language == "python"
+            else [compile_go(program, self.folder)]
+        )
 
     @contextlib.contextmanager
     def terminal(self, name: str) -> Iterator[subprocess.Popen[bytes]]:
         """Run the program until the block ends."""
         with (
             (self.folder / name).open("w") as log,
-            subprocess.Popen(self.command, cwd=self.folder, env=self.environment, stdout=log, stderr=log) as process,
+            subprocess.Popen(
+                self.command, cwd=self.folder, env=self.environment, stdout=log, stderr=log
+            ) as process,
         ):
             try:
                 yield process
@@ -114,7 +139,10 @@ class Reader:
 
     def has_paid(self) -> bool:
         with contextlib.suppress(NotFound):
-            return any(effect["state"] == "done" for effect in self.db.call("GET", f"effects/{self.name}").json()["effects"])
+            return any(
+                effect["state"] == "done"
+                for effect in self.db.call("GET", f"effects/{self.name}").json()["effects"]
+            )
         return False
 
 
@@ -128,7 +156,10 @@ def follow_counter(reader: Reader) -> None:
                 until(lambda: second.poll() is not None or "in process" in reader.output("second"))
     finally:  # the folder's node outlives its clients
         with contextlib.suppress(OSError):
-            os.kill(json.loads((reader.folder / "agents.hawser/address").read_text())["pid"], signal.SIGKILL)
+            os.kill(
+                json.loads((reader.folder / "agents.hawser/address").read_text())["pid"],
+                signal.SIGKILL,
+            )
     steps = re.findall(rf"step (\d+) in process {second.pid}", reader.output("second"))
     assert int(steps[0]) > 1
 
@@ -139,20 +170,33 @@ def follow_shopper(reader: Reader) -> None:
         assert first.poll() is None
         with reader.terminal("second") as second:
             first.kill()
-            until(lambda: second.poll() is not None or ("in process" in reader.output("second") and reader.head()))
+            until(
+                lambda: (
+                    second.poll() is not None
+                    or ("in process" in reader.output("second") and reader.head())
+                )
+            )
     assert "paying for order-1\n" in reader.output("first")
     assert "paying for order-1\n" not in reader.output("second")
     assert re.search(rf"receipt of order-\d+.? in process {second.pid}", reader.output("second"))
     commands = re.findall(r"^\$ (hawser .*)", "".join(blocks(QUICKSTART, "console")), re.MULTILINE)
     assert commands
     for line in commands:
-        subprocess.run([dev.binary(), *shlex.split(line, comments=True)[1:]], env=reader.environment, check=True)
+        subprocess.run(
+            [dev.binary(), *shlex.split(line, comments=True)[1:]],
+            env=reader.environment,
+            check=True,
+        )
 
 
 def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
     with testing.server(3) as cluster, contextlib.ExitStack() as clients:
         agents = {"counter": follow_counter, "shopper": follow_shopper}
-        readers = {Reader(cluster, tmp_path, name, language): agents[name] for name in agents for language in ("python", "go")}
+        readers = {
+            Reader(cluster, tmp_path, name, language): agents[name]
+            for name in agents
+            for language in ("python", "go")
+        }
         for reader in readers:
             clients.enter_context(reader.db)
         with ThreadPoolExecutor(len(readers)) as pool:
@@ -161,7 +205,14 @@ def test_the_programs_survive_their_kills(tmp_path: pathlib.Path) -> None:
 
 def check_output(hawser: testing.Server, page: str, command: list[str], namespace: str) -> None:
     """Check that the command prints the text blocks of the page."""
-    done = subprocess.run(command, env=environment(hawser, namespace), stdout=subprocess.PIPE, text=True, timeout=120, check=True)
+    done = subprocess.run(
+        command,
+        env=environment(hawser, namespace),
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=120,
+        check=True,
+    )
     assert done.stdout == "".join(blocks(page, "text")), page
 
 
@@ -169,10 +220,14 @@ def check_output(hawser: testing.Server, page: str, command: list[str], namespac
 def test_the_python_samples_print_what_the_guide_shows(hawser: testing.Server, guide: str) -> None:
     samples = blocks(f"docs/{guide}.md", "python")
     assert samples
-    check_output(hawser, f"docs/{guide}.md", [sys.executable, "-c", "".join(samples)], f"python-{guide}")
+    check_output(
+        hawser, f"docs/{guide}.md", [sys.executable, "-c", "".join(samples)], f"python-{guide}"
+    )
 
 
-def test_the_go_samples_print_what_the_guides_show(hawser: testing.Server, tmp_path: pathlib.Path) -> None:
+def test_the_go_samples_print_what_the_guides_show(
+    hawser: testing.Server, tmp_path: pathlib.Path
+) -> None:
     """Each sample is the body of a function. The namespace selects the guide whose samples run."""
     pages = {"readme": "README.md"} | {guide: f"docs/{guide}.md" for guide in GUIDES}
     guides = {guide: samples for guide, page in pages.items() if (samples := blocks(page, "go"))}
@@ -181,7 +236,10 @@ def test_the_go_samples_print_what_the_guides_show(hawser: testing.Server, tmp_p
     lines = ["package main", *(f'import "{path}"' for path in GO_IMPORTS), GO_MAIN]
     lines.append("var samples = map[string][]func(context.Context, *client.Client) error{")
     for guide, samples in guides.items():
-        functions = [f"func(ctx context.Context, c *client.Client) error {{\n{sample}return nil\n}}," for sample in samples]
+        functions = [
+            f"func(ctx context.Context, c *client.Client) error {{\n{sample}return nil\n}},"
+            for sample in samples
+        ]
         lines += [f'"go-{guide}": {{', *functions, "},"]
     executable = compile_go("\n".join([*lines, "}"]), tmp_path)
     for guide in guides:

@@ -59,13 +59,17 @@ def kill_node(folder):
 
 
 def start_with_idle_time(idle):
-    subprocess.run([dev.binary(), "__folder", "attach", "--idle", idle, URL], check=True, capture_output=True)
+    subprocess.run(
+        [dev.binary(), "__folder", "attach", "--idle", idle, URL], check=True, capture_output=True
+    )
 
 
 @contextlib.contextmanager
 def program(code):
     command = [sys.executable, "-uc", "import hawserdb, os, sys\n" + code]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True) as process:
+    with subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+    ) as process:
         try:
             yield process
         finally:
@@ -80,7 +84,14 @@ def test_the_guide_runs(folder):
 
 
 def test_ignores_cluster_settings_and_a_later_working_directory(folder, monkeypatch):
-    for name in ("HAWSER_TOKEN_FILE", "HAWSER_TLS_CLIENT_CERT", "HAWSER_TIMEOUT", "HAWSER_OUTPUT", "HTTP_PROXY", "HTTPS_PROXY"):
+    for name in (
+        "HAWSER_TOKEN_FILE",
+        "HAWSER_TLS_CLIENT_CERT",
+        "HAWSER_TIMEOUT",
+        "HAWSER_OUTPUT",
+        "HTTP_PROXY",
+        "HTTPS_PROXY",
+    ):
         monkeypatch.setenv(name, "missing")
     db = Hawser(token="for-the-cluster")
     monkeypatch.chdir("/")
@@ -195,7 +206,10 @@ def test_a_durable_worker_uses_the_folder(folder):
     with subprocess.Popen([sys.executable, "-m", "hawserdb.durable", "work", "jobs"]) as worker:
         try:
             code = "import jobs; print(jobs.double.start('r', 21).result())"
-            assert subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120) == "42\n"
+            assert (
+                subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120)
+                == "42\n"
+            )
         finally:
             worker.kill()
 

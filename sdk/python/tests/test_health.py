@@ -21,7 +21,19 @@ from typing import Any
 import pytest
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, probe, serve_probes, testing
+from hawserdb import (
+    Agent,
+    AsyncHawser,
+    AsyncTurn,
+    Check,
+    Done,
+    Hawser,
+    Invalid,
+    Turn,
+    probe,
+    serve_probes,
+    testing,
+)
 from hawserdb._tasks import hang as _hang
 from hawserdb._tasks.hang import HangDetector
 from hawserdb._workers import health
@@ -68,14 +80,18 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
             clock[0] += 1000
         pulse.progress(300)
         assert limit() == 300
-    pulse.is_owner = lambda: False  # a hang that ends after the takeover must not raise the threshold
+    pulse.is_owner = lambda: (
+        False
+    )  # a hang that ends after the takeover must not raise the threshold
     assert [step(1000), step(1)] == [120, 120]
     for epoch in (5, 7, 9):  # a step that saves in its middle, and then loses the agent each time
         pulse.own(epoch, epoch - 1)
     assert step(1) == 2400
 
 
-def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     clock, pulse = [0.0], HangDetector()
     monkeypatch.setattr(_hang, "now", lambda: clock[0])
     pulse.saved()
@@ -87,8 +103,12 @@ def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(monkeypatch: 
         assert pulse.silence == (300, 320)
 
 
-@pytest.mark.parametrize(("options", "want"), [({}, 600), ({"step_limit": 50}, 50), ({"failover": False}, None)])
-def test_every_effect_gets_the_long_limit_unless_one_is_set(hawser: testing.Server, agent: Agent, options: Any, want: Any) -> None:
+@pytest.mark.parametrize(
+    ("options", "want"), [({}, 600), ({"step_limit": 50}, 50), ({"failover": False}, None)]
+)
+def test_every_effect_gets_the_long_limit_unless_one_is_set(
+    hawser: testing.Server, agent: Agent, options: Any, want: Any
+) -> None:
     def step(turn: Turn[list[float | None]]) -> None:
         def limit(**_: str) -> float | None:
             silence = turn.agent.hold._hang_detector.silence
@@ -97,24 +117,33 @@ def test_every_effect_gets_the_long_limit_unless_one_is_set(hawser: testing.Serv
         if not turn.state:
             turn.state = [0]
             return
-        turn.state = [turn.effect(policy, limit, on_unknown=policy) for policy in ("ask", "retry", "skip")]
+        turn.state = [
+            turn.effect(policy, limit, on_unknown=policy) for policy in ("ask", "retry", "skip")
+        ]
         turn.state += [turn.effect("key", limit, key_as="key"), other.effect("other handle", limit)]
         with ThreadPoolExecutor() as threads:
-            turn.state.append(threads.submit(turn.effect, "thread", limit, on_unknown="retry").result())
+            turn.state.append(
+                threads.submit(turn.effect, "thread", limit, on_unknown="retry").result()
+            )
         turn.progress(900)
         turn.state += [turn.effect("announced", limit), limit()]
         raise Done
 
     other = hawser.agent(agent.name + "-other")
     other.save(0)
-    *effects, announced, outside = hawser.run(agent.name, step, start=list[float | None](), **options)
+    *effects, announced, outside = hawser.run(
+        agent.name, step, start=list[float | None](), **options
+    )
     assert effects == [want] * 6
     assert announced == (want and 900)
     assert 20 <= outside < 600 if want == 600 else outside == want
 
 
 def test_a_hang_fails_the_probes_and_moves_the_agent(
-    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    hawser: testing.Server,
+    agent: Agent,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
 ) -> None:
     monkeypatch.setattr(_hang, "LONG_SILENCE", 0.2)
     monkeypatch.setattr(health, "STUCK", 0)
@@ -131,13 +160,20 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
     with serve_probes("127.0.0.1:0") as server, ThreadPoolExecutor() as threads:
         try:
             assert [status("/health"), status("/other")] == [200, 404]
-            first = threads.submit(hawser.run, agent.name, lambda _: woken.wait(), start="", once=True, ttl=1)
+            first = threads.submit(
+                hawser.run, agent.name, lambda _: woken.wait(), start="", once=True, ttl=1
+            )
             until(lambda: owner(agent).get("state") == "unhealthy")
             assert [status("/health"), status("/ready")] == [503, 503]
             assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
             until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
-            for start in ("this process lost ownership", "this process is taking over"):  # while the step still hangs
-                assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
+            for start in (
+                "this process lost ownership",
+                "this process is taking over",
+            ):  # while the step still hangs
+                assert any(
+                    line.startswith(start) and "no progress" in line for line in caplog.messages
+                ), caplog.messages
         finally:
             woken.set()
             server.shutdown()
@@ -163,13 +199,19 @@ def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog, has_s
         try:
             first = threads.submit(hawser.run, agent.name, hang, start="", once=True, step_limit=2)
             until(lambda: owner(agent))
-            until(lambda: has_standby or not hawser.call("GET", "claims/" + agent.name).json()["holders"])
+            until(
+                lambda: (
+                    has_standby or not hawser.call("GET", "claims/" + agent.name).json()["holders"]
+                )
+            )
             hawser.run(agent.name, lambda _: Done, start="")
         finally:
             woken.set()
         first.result()
     for start in ("this process lost ownership", "this process is taking over"):
-        assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
+        assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), (
+            caplog.messages
+        )
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the renewer is tested on Linux")
@@ -179,10 +221,18 @@ def test_the_renewer_reports_the_end_of_a_step_limit(hawser, agent):
         "def step(turn): ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1)\n"
         "hawserdb.Hawser(sys.argv[1]).run(sys.argv[2], step, start='', step_limit=5, ttl=12)"
     )
-    with subprocess.Popen([sys.executable, "-c", code, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
+    with subprocess.Popen(
+        [sys.executable, "-c", code, hawser.url, agent.name], stdin=subprocess.PIPE
+    ) as program:
         try:
-            history = functools.partial(hawser.call, "GET", "cluster/history", query={"agent": agent.name})
-            until(lambda: any("no progress" in moment["text"] for moment in history().json()["moments"]))
+            history = functools.partial(
+                hawser.call, "GET", "cluster/history", query={"agent": agent.name}
+            )
+            until(
+                lambda: any(
+                    "no progress" in moment["text"] for moment in history().json()["moments"]
+                )
+            )
         finally:
             program.kill()
 
@@ -212,19 +262,32 @@ def test_reports_and_logs_hide_the_secrets_in_errors(hawser, agent, caplog):
 def block() -> None:
     """Run an agent whose step holds the interpreter lock until the input ends."""
     _hang.LONG_SILENCE = 2
-    Hawser(sys.argv[1]).run(sys.argv[2], lambda _: ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1), start="", ttl=12)
+    Hawser(sys.argv[1]).run(
+        sys.argv[2],
+        lambda _: ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1),
+        start="",
+        ttl=12,
+    )
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the renewer is tested on Linux")
-def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(hawser: testing.Server, agent: Agent) -> None:
-    with subprocess.Popen([sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
+def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(
+    hawser: testing.Server, agent: Agent
+) -> None:
+    with subprocess.Popen(
+        [sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE
+    ) as program:
         try:
-            until(lambda: owner(agent).get("problem", "").endswith("s and seems to hang"))  # supervisors match this text
+            until(
+                lambda: owner(agent).get("problem", "").endswith("s and seems to hang")
+            )  # supervisors match this text
         finally:
             program.kill()
 
 
-def test_checks_measure_and_one_that_fails_moves_the_agent(hawser: testing.Server, agent: Agent) -> None:
+def test_checks_measure_and_one_that_fails_moves_the_agent(
+    hawser: testing.Server, agent: Agent
+) -> None:
     ill = threading.Event()
 
     async def disk() -> dict[str, float]:
@@ -235,7 +298,10 @@ def test_checks_measure_and_one_that_fails_moves_the_agent(hawser: testing.Serve
     async def step(_: AsyncTurn[str]) -> None:
         await asyncio.sleep(0.02)
 
-    checks = {"disk": Check(disk, interval=0.02, timeout=60), "model": Check(lambda: False, ready_only=True)}
+    checks = {
+        "disk": Check(disk, interval=0.02, timeout=60),
+        "model": Check(lambda: False, ready_only=True),
+    }
     first = AsyncHawser(hawser.url).run(agent.name, step, start="", checks=checks, once=True, ttl=1)
     results: list[str] = []
     threading.Thread(target=lambda: results.append(asyncio.run(first)), daemon=True).start()
@@ -253,10 +319,14 @@ def test_a_check_that_hangs_fails(hawser: testing.Server, agent: Agent) -> None:
         until(lambda: probe("/health")[0] == 503)
         raise Done
 
-    hawser.run(agent.name, step, start="", checks={"slow": Check(lambda: time.sleep(600), timeout=0.01)})
+    hawser.run(
+        agent.name, step, start="", checks={"slow": Check(lambda: time.sleep(600), timeout=0.01)}
+    )
 
 
-def test_observe_refuses_what_is_no_number_and_outlives_an_outage(agent: Agent, nobody: str) -> None:
+def test_observe_refuses_what_is_no_number_and_outlives_an_outage(
+    agent: Agent, nobody: str
+) -> None:
     bad: list[dict[str, Any]] = [{"latency": math.inf}, {"latency": "4"}, {}, {"x" * 65: 1}]
     for metrics in bad:
         with pytest.raises(Invalid):

@@ -13,7 +13,18 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, Corrupt, Done, Hawser, HawserError, Invalid, NotFound, Unavailable, Watch, testing
+from hawserdb import (
+    Agent,
+    Corrupt,
+    Done,
+    Hawser,
+    HawserError,
+    Invalid,
+    NotFound,
+    Unavailable,
+    Watch,
+    testing,
+)
 
 
 def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> None:
@@ -27,7 +38,10 @@ def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> N
     assert [v.number for v in fork.versions()] == [2, 1]
     assert fork.load(version=1)["step"] == 2
     changes = agent.diff(1, 2).changes
-    assert [(c.kind, c.path, c.old, c.new) for c in changes] == [("changed", "/step", "1", "2"), ("added", "/log/1", "", '"x"')]
+    assert [(c.kind, c.path, c.old, c.new) for c in changes] == [
+        ("changed", "/step", "1", "2"),
+        ("added", "/log/1", "", '"x"'),
+    ]
     agent.pin(2)
     assert [v.number for v in agent.versions() if v.pinned] == [2]
     agent.pin(2, pinned=False)
@@ -40,10 +54,14 @@ class Count:
 
 
 @pytest.mark.parametrize("state", ["no count", b"\xff", [1, 2], {}])
-def test_run_leaves_an_intact_version_that_does_not_decode(hawser: testing.Server, agent: Agent, state: Any) -> None:
+def test_run_leaves_an_intact_version_that_does_not_decode(
+    hawser: testing.Server, agent: Agent, state: Any
+) -> None:
     agent.save(Count(7))
     agent.save(state)
-    with pytest.raises(HawserError, match=r"version 2 .* is intact, but this build cannot decode it") as raised:
+    with pytest.raises(
+        HawserError, match=r"version 2 .* is intact, but this build cannot decode it"
+    ) as raised:
         hawser.run(agent.name, lambda _: Done, start=Count(0))
     assert raised.value.code == "schema"
     assert (agent.show().head, agent.show().owner) == (2, "")
@@ -52,12 +70,18 @@ def test_run_leaves_an_intact_version_that_does_not_decode(hawser: testing.Serve
 @pytest.mark.parametrize(
     ("state", "schema", "problem"),
     [
-        ({"steps": -1, "may_be_negative": True}, "", "has fields that this build does not know, and the check rejected"),
+        (
+            {"steps": -1, "may_be_negative": True},
+            "",
+            "has fields that this build does not know, and the check rejected",
+        ),
         ("no count", "", "is intact, but this build cannot decode it"),
         (Count(8), "count/2", "has schema 'count/2', and there is no migration from it to ''"),
     ],
 )
-def test_a_rollback_passes_no_version_of_another_build(hawser: Hawser, agent: Agent, state: Any, schema: str, problem: str) -> None:
+def test_a_rollback_passes_no_version_of_another_build(
+    hawser: Hawser, agent: Agent, state: Any, schema: str, problem: str
+) -> None:
     agent.save(Count(7))
     agent.save(state, schema=schema)
     agent.save(Count(-1))
@@ -71,7 +95,12 @@ def test_watches(hawser: testing.Server, agent: Agent) -> None:
         hawser.agent("elsewhere").save(1, overwrite=True)
         agent.save(1)
         first = next(events)
-        assert (first.kind, first.name, first.number, first.instance) == ("VERSION_SAVED", agent.name, 1, hawser.instance)
+        assert (first.kind, first.name, first.number, first.instance) == (
+            "VERSION_SAVED",
+            agent.name,
+            1,
+            hawser.instance,
+        )
         agent.save(2)
         assert next(events).number == 2
         threading.Timer(0.1, events.close).start()
@@ -114,17 +143,30 @@ def test_a_watch_without_a_node_says_so(nobody: str) -> None:
         Hawser(nobody, timeout=0.1).watch()
 
 
-@pytest.mark.parametrize("check", [lambda state: isinstance(state["notes"], list), lambda state: state["notes"].append("copy")])
-def test_run_goes_back_to_a_version_that_the_check_accepts(hawser: testing.Server, agent: Agent, check: Any) -> None:
+@pytest.mark.parametrize(
+    "check",
+    [lambda state: isinstance(state["notes"], list), lambda state: state["notes"].append("copy")],
+)
+def test_run_goes_back_to_a_version_that_the_check_accepts(
+    hawser: testing.Server, agent: Agent, check: Any
+) -> None:
     for state in ({"notes": ["old"]}, {"notes": ["good"]}, [1], {"notes": 7}):
         agent.save(state)
-    assert hawser.run(agent.name, lambda _: Done, start={"notes": []}, check=check) == {"notes": ["good"]}
+    assert hawser.run(agent.name, lambda _: Done, start={"notes": []}, check=check) == {
+        "notes": ["good"]
+    }
     with pytest.raises(Corrupt, match="nothing was written"):
         hawser.run(agent.name, lambda _: Done, start={}, check=lambda _: False)
-    assert [(v.number, v.pinned) for v in agent.versions(limit=3)] == [(6, False), (5, False), (4, True)]
+    assert [(v.number, v.pinned) for v in agent.versions(limit=3)] == [
+        (6, False),
+        (5, False),
+        (4, True),
+    ]
 
 
-def test_a_check_that_cannot_finish_rolls_nothing_back(hawser: testing.Server, agent: Agent) -> None:
+def test_a_check_that_cannot_finish_rolls_nothing_back(
+    hawser: testing.Server, agent: Agent
+) -> None:
     errors = [ConnectionError()]
 
     def check(_: int) -> None:
@@ -171,7 +213,12 @@ def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
     for step in range(5):
         agent.save(step)
     assert hawser.set_retention(agent.name, keep_last=2, dry_run=True) == 3
-    assert hawser.set_retention(agent.name, keep_within=datetime.timedelta(1), expire_after=datetime.timedelta(90)) == 0
+    assert (
+        hawser.set_retention(
+            agent.name, keep_within=datetime.timedelta(1), expire_after=datetime.timedelta(90)
+        )
+        == 0
+    )
     rules = hawser.call("GET", "retention", query={"prefix": agent.name}).json()["rules"]
     assert (rules["keep_within"], rules["expire_after"]) == ("24h0m0s", "2160h0m0s")
     hawser.remove_retention(agent.name)

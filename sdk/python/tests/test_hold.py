@@ -68,7 +68,9 @@ def test_one_loss_leaves_the_others(hawser: testing.Server) -> None:
         with client.lock("lost", ttl=2) as lost, client.lock("kept", ttl=2) as kept:
             lost._lose("a test says so")
             granted = hold.now()
-            until(lambda: hold.now() > granted + 2.5)  # the claim lasts this long only if it is renewed
+            until(
+                lambda: hold.now() > granted + 2.5
+            )  # the claim lasts this long only if it is renewed
             kept.check()
 
 
@@ -88,7 +90,9 @@ def test_writes_nothing_when_cut_off(hawser: testing.Server, agent: Agent) -> No
     assert agent.load() == 2
 
 
-def test_counts_the_time_that_the_machine_sleeps(agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_counts_the_time_that_the_machine_sleeps(
+    agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with agent.claim() as own:
         own.save(1)
         later = hold.now() + 3600
@@ -118,7 +122,9 @@ with Hawser().agent(sys.argv[1]).claim(ttl=2) as own:
 def test_writes_nothing_after_it_was_frozen(hawser: testing.Server, agent: Agent) -> None:
     command = [sys.executable, "-c", FROZEN, agent.name]
     environment = {**os.environ, "HAWSER_URL": hawser.url}
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment) as process:
+    with subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment
+    ) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "owns\n"
         process.send_signal(signal.SIGSTOP)

@@ -19,20 +19,37 @@ import pytest
 from relay import Relay, impatient
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, Conflict, Hawser, HawserError, OutcomeUnknown, Unavailable, Watch, testing
+from hawserdb import (
+    Agent,
+    AsyncHawser,
+    Conflict,
+    Hawser,
+    HawserError,
+    OutcomeUnknown,
+    Unavailable,
+    Watch,
+    testing,
+)
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Interrupt
 
 
 def test_repeats_a_lost_save_elsewhere_under_one_key(hawser: testing.Server, agent: Agent) -> None:
-    with Relay(hawser.url) as one, Relay(hawser.url) as two, Hawser(f"{one.url},{two.url}") as client:
+    with (
+        Relay(hawser.url) as one,
+        Relay(hawser.url) as two,
+        Hawser(f"{one.url},{two.url}") as client,
+    ):
         mine = client.agent(agent.name)
         mine.save(1)
         one.faults, two.faults = ["lose"], ["page"]
         assert mine.save(2).number == 2
         first, second, third = [*one.requests[1:2], *two.requests, *one.requests[2:]]
         assert (
-            first["Idempotency-Key"] == second["Idempotency-Key"] == third["Idempotency-Key"] != one.requests[0]["Idempotency-Key"]
+            first["Idempotency-Key"]
+            == second["Idempotency-Key"]
+            == third["Idempotency-Key"]
+            != one.requests[0]["Idempotency-Key"]
         )
         assert first["Hawser-Seen"] == second["Hawser-Seen"] == third["Hawser-Seen"]
         assert [r.get("Hawser-Attempt") for r in (first, second, third)] == [None, "2", "3"]
@@ -61,7 +78,9 @@ def test_goes_on_after_a_save_of_unknown_outcome(hawser: testing.Server, agent: 
             mine.save(6)
 
 
-def test_a_lost_save_is_not_taken_for_one_with_another_schema(hawser: testing.Server, agent: Agent) -> None:
+def test_a_lost_save_is_not_taken_for_one_with_another_schema(
+    hawser: testing.Server, agent: Agent
+) -> None:
     agent.save(1)
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         mine = client.agent(agent.name)
@@ -73,18 +92,26 @@ def test_a_lost_save_is_not_taken_for_one_with_another_schema(hawser: testing.Se
         assert mine.save(2, schema="two").schema == "two"
 
 
-def test_an_owner_creates_an_agent_again_though_an_answer_is_lost(hawser: testing.Server, agent: Agent) -> None:
+def test_an_owner_creates_an_agent_again_though_an_answer_is_lost(
+    hawser: testing.Server, agent: Agent
+) -> None:
     for i in range(70):  # a node recognizes a retry only among the newest 64 versions
         agent.save(i)
     agent.delete()
-    with Relay(hawser.url) as relay, Hawser(relay.url) as client, client.agent(agent.name).claim(ttl=600) as own:
+    with (
+        Relay(hawser.url) as relay,
+        Hawser(relay.url) as client,
+        client.agent(agent.name).claim(ttl=600) as own,
+    ):
         relay.faults = ["page"]
         assert own.save("new").number == 72
         assert relay.faults == []
 
 
 def test_waits_while_a_node_is_overloaded(hawser: testing.Server, agent: Agent) -> None:
-    busy = json.dumps({"code": "overloaded", "retry": "backoff", "detail": "the queue is full"}).encode()
+    busy = json.dumps(
+        {"code": "overloaded", "retry": "backoff", "detail": "the queue is full"}
+    ).encode()
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         relay.faults = [busy, busy]
         client.agent(agent.name).save(1)
@@ -116,7 +143,9 @@ def test_a_repeated_wait_gets_its_time(hawser: testing.Server, agent: Agent) -> 
     with Relay(hawser.url) as relay, Hawser(relay.url, timeout=1) as client:
         relay.faults = ["lose"]  # after the node has waited
         query = {"wait_ms": 1500}
-        assert client.call("GET", f"messages/{agent.name}", query=query, wait=1.5).json() == {"messages": []}
+        assert client.call("GET", f"messages/{agent.name}", query=query, wait=1.5).json() == {
+            "messages": []
+        }
         assert len(relay.requests) == 2
 
 
@@ -131,7 +160,9 @@ def test_explains_a_port_that_is_not_http():
     class Http2(socketserver.BaseRequestHandler):
         def handle(self):
             self.request.recv(65536)
-            self.request.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))  # the SETTINGS frame that a gRPC server sends
+            self.request.sendall(
+                bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+            )  # the SETTINGS frame that a gRPC server sends
 
     with socketserver.TCPServer(("127.0.0.1", 0), Http2) as server:
         thread = threading.Thread(target=server.serve_forever)
@@ -154,7 +185,10 @@ def test_explains_that_endpoints_are_ignored(monkeypatch):
     monkeypatch.setattr(socket, "create_connection", refuse)
     monkeypatch.delenv("HAWSER_URL", raising=False)
     monkeypatch.setenv("HAWSER_ENDPOINTS", "n1.test:7420")
-    with Hawser(timeout=0.1) as client, pytest.raises(Unavailable, match="HAWSER_ENDPOINTS applies only to Go"):
+    with (
+        Hawser(timeout=0.1) as client,
+        pytest.raises(Unavailable, match="HAWSER_ENDPOINTS applies only to Go"),
+    ):
         client.agent("a").load()
 
 
@@ -207,8 +241,15 @@ def test_a_retry_after_close_leaves_no_connection(hawser):
 @pytest.mark.parametrize("kind", ["watch", "stream"])
 def test_close_ends_readers(hawser, agent, kind, is_down):
     agent.save(1)
-    with Relay(hawser.url) as relay, Hawser(relay.url if is_down else hawser.url, timeout=3600) as client:
-        reader = Watch(client, "silent", [], None) if kind == "watch" else client.agent(agent.name).follow_stream()
+    with (
+        Relay(hawser.url) as relay,
+        Hawser(relay.url if is_down else hawser.url, timeout=3600) as client,
+    ):
+        reader = (
+            Watch(client, "silent", [], None)
+            if kind == "watch"
+            else client.agent(agent.name).follow_stream()
+        )
         relay.faults = ["page"] * 1000
         events = in_thread(list, reader)
         until(lambda: relay.requests if is_down else reader._stream)
@@ -255,10 +296,15 @@ def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
             server.listen(0)
         if phase == "connect":
             first.connect(server.getsockname())  # fills the backlog
-        with Hawser(f"{'https' if phase == 'handshake' else 'http'}://127.0.0.1:{server.getsockname()[1]}", timeout=3600) as client:
+        with Hawser(
+            f"{'https' if phase == 'handshake' else 'http'}://127.0.0.1:{server.getsockname()[1]}",
+            timeout=3600,
+        ) as client:
             call = in_thread(lambda: client.call("GET", "agents", interrupt=interrupt))
             if phase == "connect":
-                until(lambda: interrupt._socket and interrupt._socket.getsockname()[1])  # connect assigns the local port
+                until(
+                    lambda: interrupt._socket and interrupt._socket.getsockname()[1]
+                )  # connect assigns the local port
             elif phase == "handshake":
                 accepted = sockets.enter_context(server.accept()[0])
                 assert accepted.recv(1)  # the client has sent its first message, and waits for ours
@@ -270,7 +316,11 @@ def test_an_interrupt_ends_a_call_before_its_request(phase, monkeypatch):
 
 def test_a_burst_of_calls_leaves_a_limited_number_of_connections(hawser, monkeypatch):
     monkeypatch.setattr("hawserdb._transport.endpoint.MAX_IDLE", 2)
-    with Relay(hawser.url) as relay, Hawser(relay.url, timeout=120) as client, ThreadPoolExecutor(5) as pool:
+    with (
+        Relay(hawser.url) as relay,
+        Hawser(relay.url, timeout=120) as client,
+        ThreadPoolExecutor(5) as pool,
+    ):
         relay.on_request = threading.Barrier(5, timeout=120).wait
         list(pool.map(lambda _: client.call("GET", "agents"), range(5)))
         assert len(client._transport._endpoints[0]._idle) <= 2

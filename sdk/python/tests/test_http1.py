@@ -42,7 +42,11 @@ def generate(rng):
     method, status = rng.choice(["GET", "GET", "HEAD"]), rng.choice([200, 200, 204, 304, 404, 503])
     newline = rng.choice([b"\r\n", b"\r\n", b"\n"])
     body = b"".join(rng.choices([b"x", b"\r\n", b"0\r\n\r\n", b"\xff", OK], k=rng.randrange(20)))
-    headers = [b"%s: %s" % (rng.choice([b"ETag", b"etag", b"X-A"]), rng.choice([b"", b"a: b", b"\xe9\x85e"])) for _ in range(3)]
+    headers = [
+        b"%s: %s"
+        % (rng.choice([b"ETag", b"etag", b"X-A"]), rng.choice([b"", b"a: b", b"\xe9\x85e"]))
+        for _ in range(3)
+    ]
     headers += rng.choice([[], [], [b"Connection: close"], [b"connection: Keep-Alive"]])
     framing = rng.choice(["length", "chunks", "close"])
     if status in (204, 304) or method == "HEAD":
@@ -53,11 +57,15 @@ def generate(rng):
         headers.append(b"Transfer-Encoding: Chunked")
         size = rng.randint(1, 30)
         chunks = [body[i : i + size] for i in range(0, len(body), size)]
-        body = b"".join(b"%X%s\r\n%s\r\n" % (len(chunk), rng.choice([b"", b";a=b"]), chunk) for chunk in chunks)
+        body = b"".join(
+            b"%X%s\r\n%s\r\n" % (len(chunk), rng.choice([b"", b";a=b"]), chunk) for chunk in chunks
+        )
         body += b"0\r\n" + rng.choice([b"", b"Trailer: x\r\n"]) + b"\r\n"
     rng.shuffle(headers)
     first = b"HTTP/1.%d %d%s" % (rng.choice([0, 1, 1]), status, rng.choice([b"", b" Some Reason"]))
-    return rng.choice([b"", b"HTTP/1.1 100 Continue\r\n\r\n"]) + newline.join([first, *headers, b"", body]), method
+    return rng.choice([b"", b"HTTP/1.1 100 Continue\r\n\r\n"]) + newline.join(
+        [first, *headers, b"", body]
+    ), method
 
 
 def test_agrees_with_the_standard_library_for_any_split():
@@ -65,8 +73,15 @@ def test_agrees_with_the_standard_library_for_any_split():
     for _ in range(1000):
         data, method = generate(rng)
         got = parse(data, lambda: rng.choice([1, 2, 7, 1000]), method)
-        assert (got.status, message_of(got.lines).items(), got.take(), got.keeps_alive) == parse_with_stdlib(data, method), data
-        assert got.fields == {name.lower(): message_of(got.lines)[name] for name in message_of(got.lines)}
+        assert (
+            got.status,
+            message_of(got.lines).items(),
+            got.take(),
+            got.keeps_alive,
+        ) == parse_with_stdlib(data, method), data
+        assert got.fields == {
+            name.lower(): message_of(got.lines)[name] for name in message_of(got.lines)
+        }
 
 
 def test_damaged_input_gives_the_same_outcome_for_any_split():
@@ -81,7 +96,9 @@ def test_damaged_input_gives_the_same_outcome_for_any_split():
     for _ in range(2000):
         valid, method = generate(rng)
         at = rng.randrange(len(valid))
-        insert = rng.choice([b"", b"\n", b"\r\n", b" ", b":", b"-", b"9" * 30, b"\xb2", rng.randbytes(2)])
+        insert = rng.choice(
+            [b"", b"\n", b"\r\n", b" ", b":", b"-", b"9" * 30, b"\xb2", rng.randbytes(2)]
+        )
         data = valid[:at] + insert + valid[at + rng.choice([0, 1, 3, len(valid)]) :]
         whole = outcome(data, len(data) + 1, method)
         assert whole == outcome(data, rng.randint(1, 9), method), data
@@ -110,7 +127,12 @@ def test_rejects(name):
 
 @pytest.mark.parametrize(
     ("start", "repeated"),
-    [(OK, b"a"), (b"", b"HTTP/1.1 100 Continue\r\n\r\n"), (CHUNKED, b"0"), (CHUNKED + b"0\r\n", b"A: b\r\n")],
+    [
+        (OK, b"a"),
+        (b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
+        (CHUNKED, b"0"),
+        (CHUNKED + b"0\r\n", b"A: b\r\n"),
+    ],
     ids=["header", "interim responses", "chunk size", "trailers"],
 )
 def test_stops_reading_endless_framing(start, repeated):
@@ -127,7 +149,12 @@ def test_formats_requests():
     assert request_head("PUT", "/v1/a", "[::1]:7480", {"A": 1, "accept-encoding": b"x"}, None) == (
         b"PUT /v1/a HTTP/1.1\r\nHost: [::1]:7480\r\nContent-Length: 0\r\nA: 1\r\naccept-encoding: x\r\n\r\n"
     )
-    for method, headers in [("GET /", {}), ("GET", {"A": "secret\r\nB: c"}), ("GET", {"A": "secret\n"}), ("GET", {"A:": ""})]:
+    for method, headers in [
+        ("GET /", {}),
+        ("GET", {"A": "secret\r\nB: c"}),
+        ("GET", {"A": "secret\n"}),
+        ("GET", {"A:": ""}),
+    ]:
         with pytest.raises(ValueError, match="invalid") as error:
             request_head(method, "/", "host", headers, None)
         assert "secret" not in str(error.value)
@@ -140,7 +167,13 @@ def test_escapes_targets_as_urllib_does():
         return "".join(rng.choices("aZ0_.~-/ &=+%?#\né", k=rng.randrange(4)))
 
     for _ in range(1000):
-        path, query = text(), {text(): rng.choice([text(), -1, 0.5, True, None, [], [text(), 1], b"\xff"]) for _ in range(3)}
+        path, query = (
+            text(),
+            {
+                text(): rng.choice([text(), -1, 0.5, True, None, [], [text(), 1], b"\xff"])
+                for _ in range(3)
+            },
+        )
         assert _target(path, query) == f"/v1/{quote(path)}?{urlencode(query, doseq=True)}"
 
 
@@ -161,4 +194,6 @@ def test_an_invalid_value_is_rejected_without_revealing_the_token(text):
 @pytest.mark.parametrize("text", ["\xe9", "\u65e5\u672c", "\xc3\xa9"])
 def test_a_header_that_the_caller_has_encoded_is_not_encoded_again(text):
     for value in text.encode(), text.encode().decode("latin-1"):
-        assert request_head("GET", "/", "host", {"A": value}, None).endswith(f"A: {text}\r\n\r\n".encode())
+        assert request_head("GET", "/", "host", {"A": value}, None).endswith(
+            f"A: {text}\r\n\r\n".encode()
+        )

@@ -30,13 +30,23 @@ from hawserdb import __version__
 
 CHECKOUT = pathlib.Path(__file__).parents[3]
 PIP = (sys.executable, "-m", "pip", "--disable-pip-version-check")
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "HAWSER"))}
+ENVIRONMENT = {
+    name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "HAWSER"))
+}
 NO_PATH = ENVIRONMENT | {"PATH": "/nowhere"}  # only the installed package can supply the program
 
 
 def run(*command, cwd="/", env=ENVIRONMENT):
     """Run a command that must succeed, and return its output."""
-    done = subprocess.run([str(c) for c in command], capture_output=True, text=True, cwd=cwd, env=env, timeout=1200, check=False)
+    done = subprocess.run(
+        [str(c) for c in command],
+        capture_output=True,
+        text=True,
+        cwd=cwd,
+        env=env,
+        timeout=1200,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -69,14 +79,20 @@ def assert_survives_kill(project, interpreter, file, source):
 
         def start(name):
             log = stack.enter_context((project / name).open("w"))
-            process = stack.enter_context(subprocess.Popen([interpreter, file], cwd=project, env=NO_PATH, stdout=log, stderr=log))
+            process = stack.enter_context(
+                subprocess.Popen(
+                    [interpreter, file], cwd=project, env=NO_PATH, stdout=log, stderr=log
+                )
+            )
             stack.callback(process.kill)
             return process
 
         def steps(process, name):
             output = (project / name).read_text()
             assert process.poll() in (None, -signal.SIGKILL), output
-            return [int(step) for step in re.findall(rf"step (\d+) in process {process.pid}\n", output)]
+            return [
+                int(step) for step in re.findall(rf"step (\d+) in process {process.pid}\n", output)
+            ]
 
         first = start("first.log")
         until(lambda: 2 in steps(first, "first.log"))
@@ -85,20 +101,33 @@ def assert_survives_kill(project, interpreter, file, source):
         first.wait()
         until(lambda: steps(second, "second.log"))
         last = steps(first, "first.log")[-1]
-        assert steps(second, "second.log")[0] in (last, last + 1)  # the kill may come after the step was saved
+        assert steps(second, "second.log")[0] in (
+            last,
+            last + 1,
+        )  # the kill may come after the step was saved
 
 
 def assert_python_works(project, python):
     [agent] = blocks("README.md", "python")
     assert_survives_kill(project, python, "agent.py", agent)
-    saved = run(python.with_name("hawser"), "state", "restore", "researcher", "--endpoints", "file:agents.hawser", cwd=project)
+    saved = run(
+        python.with_name("hawser"),
+        "state",
+        "restore",
+        "researcher",
+        "--endpoints",
+        "file:agents.hawser",
+        cwd=project,
+    )
     assert json.loads(saved)["step"] >= 1
 
 
 def assert_node_works(project):
     [agent] = blocks("sdk/typescript/README.md", "js")
     assert_survives_kill(project, run("node", "-p", "process.execPath").strip(), "agent.mjs", agent)
-    assert run("npx", "--offline", "--no", "--", "hawser", "version", cwd=project).startswith(f"hawser {__version__} ")
+    assert run("npx", "--offline", "--no", "--", "hawser", "version", cwd=project).startswith(
+        f"hawser {__version__} "
+    )
 
 
 def test_ci_runs_the_first_commands_of_the_readme():
@@ -109,9 +138,13 @@ def test_ci_runs_the_first_commands_of_the_readme():
 
 def test_python_from_a_git_url(project, python):
     [requirements] = blocks("sdk/python/README.md", "text")
-    library, program = requirements.replace("https://github.com/hawserdb/hawser", f"file://localhost{CHECKOUT}").splitlines()
+    library, program = requirements.replace(
+        "https://github.com/hawserdb/hawser", f"file://localhost{CHECKOUT}"
+    ).splitlines()
     run(*PIP, "--python", python, "install", library)
-    alone = subprocess.run([python, "-m", "hawserdb.dev"], env=NO_PATH, capture_output=True, text=True, check=False)
+    alone = subprocess.run(
+        [python, "-m", "hawserdb.dev"], env=NO_PATH, capture_output=True, text=True, check=False
+    )
     assert alone.returncode == 1
     assert alone.stderr.startswith("the hawser program is not installed; run `pip install")
     run(*PIP, "--python", python, "install", program)
@@ -124,12 +157,24 @@ def test_python_from_wheels(project, python, tmp_path):
     assert "pip install ./sdk/python ./sdk/python/server\n" in blocks("README.md", "sh")
     run("make", "-C", CHECKOUT, "wheel", f"PYTHON={sys.executable}", f"DIST={tmp_path}")
     wheels = sorted(tmp_path.glob("*.whl"))
-    assert [wheel.name.split("-")[:2] for wheel in wheels] == [["hawserdb", __version__], ["hawserdb_server", __version__]]
+    assert [wheel.name.split("-")[:2] for wheel in wheels] == [
+        ["hawserdb", __version__],
+        ["hawserdb_server", __version__],
+    ]
     for wheel in wheels:  # other users can read the file and everything in it
         assert stat.S_IMODE(wheel.stat().st_mode) == 0o644
         with zipfile.ZipFile(wheel) as archive:
             assert all(entry.external_attr >> 16 & stat.S_IROTH for entry in archive.infolist())
-    run(*PIP, "--python", python, "install", "--no-index", "--find-links", tmp_path, "hawserdb[server]")
+    run(
+        *PIP,
+        "--python",
+        python,
+        "install",
+        "--no-index",
+        "--find-links",
+        tmp_path,
+        "hawserdb[server]",
+    )
     assert run(python.with_name("hawser"), "version").startswith(f"hawser {__version__} ")
     assert_python_works(project, python)
     [counter] = blocks("sdk/python/README.md", "python")
@@ -160,7 +205,12 @@ class Registry(http.server.ThreadingHTTPServer):
 
     def __init__(self, cache):
         super().__init__(("127.0.0.1", 0), self.Handler)
-        self.url, self.cache, self.pages, self.requests = f"http://127.0.0.1:{self.server_port}", cache, {}, []
+        self.url, self.cache, self.pages, self.requests = (
+            f"http://127.0.0.1:{self.server_port}",
+            cache,
+            {},
+            [],
+        )
 
     def publish(self, file):
         with tarfile.open(file) as tar:
@@ -168,12 +218,34 @@ class Registry(http.server.ThreadingHTTPServer):
         content = self.pages[f"/{file.name}"] = file.read_bytes()
         digest = base64.b64encode(hashlib.sha512(content).digest()).decode()
         manifest["dist"] = {"tarball": f"{self.url}/{file.name}", "integrity": f"sha512-{digest}"}
-        page = {"name": manifest["name"], "dist-tags": {"latest": __version__}, "versions": {__version__: manifest}}
+        page = {
+            "name": manifest["name"],
+            "dist-tags": {"latest": __version__},
+            "versions": {__version__: manifest},
+        }
         self.pages[f"/{manifest['name']}"] = json.dumps(page).encode()
 
     def npm(self, project, *arguments):
-        options = ["--registry", self.url, "--cache", self.cache, "--noproxy", "127.0.0.1", "--offline=false"]
-        run("npm", *arguments, *options, "--prefix", project, "--no-audit", "--no-fund", "--no-update-notifier", cwd=project)
+        options = [
+            "--registry",
+            self.url,
+            "--cache",
+            self.cache,
+            "--noproxy",
+            "127.0.0.1",
+            "--offline=false",
+        ]
+        run(
+            "npm",
+            *arguments,
+            *options,
+            "--prefix",
+            project,
+            "--no-audit",
+            "--no-fund",
+            "--no-update-notifier",
+            cwd=project,
+        )
 
 
 @pytest.fixture
@@ -207,14 +279,26 @@ npm.add_platforms(library)
 for platform in npm.SYSTEMS:
     npm.pack_program(library.parent, placeholder, *platform)
 """
-    run(sys.executable, "-B", "-c", script, release / library.name, tmp_path / "placeholder", cwd=CHECKOUT / "deploy/packaging")
+    run(
+        sys.executable,
+        "-B",
+        "-c",
+        script,
+        release / library.name,
+        tmp_path / "placeholder",
+        cwd=CHECKOUT / "deploy/packaging",
+    )
     shutil.copy(program, release)
     for file in release.iterdir():
         registry.publish(file)
 
     registry.npm(project, "install", "hawserdb")
     locked = json.loads((project / "package-lock.json").read_text())["packages"]
-    platforms = {path.removeprefix("node_modules/@hawserdb/server-") for path in locked if "@hawserdb" in path}
+    platforms = {
+        path.removeprefix("node_modules/@hawserdb/server-")
+        for path in locked
+        if "@hawserdb" in path
+    }
     assert platforms == {"linux-x64", "linux-arm64", "darwin-x64", "darwin-arm64", "win32-x64"}
     [installed] = (project / "node_modules/@hawserdb").iterdir()
     assert (installed / "LICENSE").exists()

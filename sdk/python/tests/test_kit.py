@@ -48,7 +48,11 @@ def test_an_advance_passes_each_timer_and_a_message_precedes_it(hawser):
     @durable.workflow
     def remind(run):
         for _ in range(4):
-            run.step(f"note {_}", lambda text: seen.append(text), run.receive(timeout=DAY, default="late"))
+            run.step(
+                f"note {_}",
+                lambda text: seen.append(text),
+                run.receive(timeout=DAY, default="late"),
+            )
         return run.ask("Close?")
 
     hawser.worker(remind)
@@ -80,7 +84,9 @@ def test_retries_sleeps_in_steps_and_timeouts_are_skipped(hawser):
 
 
 @pytest.mark.parametrize(("error", "executions"), [(ConnectionError, 6), (TimeoutError, 1)])
-def test_the_pauses_before_the_retries_of_a_workflow_are_skipped(hawser, monkeypatch, error, executions):
+def test_the_pauses_before_the_retries_of_a_workflow_are_skipped(
+    hawser, monkeypatch, error, executions
+):
     monkeypatch.setattr("hawserdb.durable.resume.BODY", Policy(pause=HOUR.total_seconds()))
     began = []
 
@@ -117,7 +123,10 @@ def test_receives_and_children_inside_a_step_are_skipped(hawser):
 
     @durable.workflow
     def agent(run):
-        return run.step("tool", lambda: [run.receive(timeout=DAY, default="late"), run.call(child), run.receive()])
+        return run.step(
+            "tool",
+            lambda: [run.receive(timeout=DAY, default="late"), run.call(child), run.receive()],
+        )
 
     began = hawser.now()
     hawser.worker(agent, child)
@@ -130,7 +139,9 @@ def test_receives_and_children_inside_a_step_are_skipped(hawser):
 
 
 def test_a_short_timeout_of_a_step_ends_a_receive_inside_it(hawser):
-    agent = durable.workflow(lambda run: run.step("tool", lambda: run.receive(timeout=DAY), timeout=1, retries=0))
+    agent = durable.workflow(
+        lambda run: run.step("tool", lambda: run.receive(timeout=DAY), timeout=1, retries=0)
+    )
     hawser.worker(agent)
     with pytest.raises(durable.RunFailed, match="timed out"):
         hawser.result(agent.start("r"))
@@ -152,8 +163,13 @@ def test_a_series_of_a_module_keeps_nothing_from_an_earlier_test(hawser, repetit
 
 
 def test_a_cron_series_runs_through_both_changes_of_summer_time(hawser):
-    periods, since = [], datetime(hawser.now().year + 1, 1, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))
-    report = durable.workflow(lambda run, period: run.step("report", lambda: periods.append(f"{period:%m %H:%M%z}")))
+    periods, since = (
+        [],
+        datetime(hawser.now().year + 1, 1, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")),
+    )
+    report = durable.workflow(
+        lambda run, period: run.step("report", lambda: periods.append(f"{period:%m %H:%M%z}"))
+    )
     report.every("last-sunday", "30 2 * 3,10,11 0L", since=since)
     hawser.worker(report)
     hawser.advance(since + 365 * DAY - hawser.now())
@@ -164,9 +180,15 @@ def test_a_cron_series_runs_through_both_changes_of_summer_time(hawser):
     ("body", "difference"),
     [
         (lambda run, number: run.step("pay", int, number), "passes other arguments to 'pay'"),
-        (lambda run, number: run.step("b", str) if number else run.step("a", int), "reaches 'b' instead of 'a'"),
+        (
+            lambda run, number: run.step("b", str) if number else run.step("a", int),
+            "reaches 'b' instead of 'a'",
+        ),
         (lambda run, number: number or run.step("a", int), "ends before 'a'"),
-        (lambda run, number: run.step("turn", lambda: run.step(f"s{number}", int)), "reaches 's1' instead of 's0'"),
+        (
+            lambda run, number: run.step("turn", lambda: run.step(f"s{number}", int)),
+            "reaches 's1' instead of 's0'",
+        ),
     ],
 )
 def test_forced_replays_reveal_code_that_is_not_deterministic(hawser, body, difference):
@@ -183,8 +205,13 @@ def test_forced_replays_repeat_no_call_and_keep_races_and_errors(hawser):
     @durable.workflow
     async def order(run):
         executions.append(None)
-        await asyncio.gather(*(run.step(key, lambda key: calls.append(key), key, once=True) for key in "ab"))
-        racers = [asyncio.ensure_future(one) for one in (run.step("never", asyncio.sleep, 3600), run.step("fast", int))]
+        await asyncio.gather(
+            *(run.step(key, lambda key: calls.append(key), key, once=True) for key in "ab")
+        )
+        racers = [
+            asyncio.ensure_future(one)
+            for one in (run.step("never", asyncio.sleep, 3600), run.step("fast", int))
+        ]
         await asyncio.wait(racers, return_when=asyncio.FIRST_COMPLETED)
         racers[0].cancel()
         await asyncio.wait(racers)
@@ -229,5 +256,15 @@ def test_mistakes_are_named(hawser):
 def test_the_guide_passes_in_a_project_of_its_own(tmp_path, nobody):
     [sample] = blocks("test-clock.md", "python")
     (tmp_path / "test_trial.py").write_text(sample)
-    env = {**os.environ, "HAWSER_URL": nobody, "PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
-    subprocess.run([sys.executable, "-m", "pytest", "-W", "error"], cwd=tmp_path, env=env, check=True, timeout=180)
+    env = {
+        **os.environ,
+        "HAWSER_URL": nobody,
+        "PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path)),
+    }
+    subprocess.run(
+        [sys.executable, "-m", "pytest", "-W", "error"],
+        cwd=tmp_path,
+        env=env,
+        check=True,
+        timeout=180,
+    )

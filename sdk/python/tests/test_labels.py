@@ -31,4 +31,7 @@ def test_a_filter_finds_a_label_with_any_characters(agent: Agent) -> None:
 
 
 def test_only_a_key_with_an_equals_sign_needs_a_node_of_this_release() -> None:
-    assert filter_of({"a%": "b=c", "a=b": "%"}) == {"label": ["a%=b=c"], "encoded_label": ["a%3Db=%25"]}
+    assert filter_of({"a%": "b=c", "a=b": "%"}) == {
+        "label": ["a%=b=c"],
+        "encoded_label": ["a%3Db=%25"],
+    }

@@ -20,14 +20,35 @@ import pytest
 import hawserdb
 from hawserdb import _engine, durable
 
-ALLOWED = {"__future__", "abc", "bisect", "collections", "dataclasses", "enum", "functools", "hashlib", "heapq", "itertools"}
+ALLOWED = {
+    "__future__",
+    "abc",
+    "bisect",
+    "collections",
+    "dataclasses",
+    "enum",
+    "functools",
+    "hashlib",
+    "heapq",
+    "itertools",
+}
 ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors", ".._base.old_texts"}
 
 
 def test_the_engine_imports_no_threads_clocks_randomness_or_io():
-    nodes = [node for file in pathlib.Path(_engine.__path__[0]).glob("*.py") for node in ast.walk(ast.parse(file.read_text()))]
-    imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
-    imported |= {"." * node.level + (node.module or "") for node in nodes if isinstance(node, ast.ImportFrom) and node.level != 1}
+    nodes = [
+        node
+        for file in pathlib.Path(_engine.__path__[0]).glob("*.py")
+        for node in ast.walk(ast.parse(file.read_text()))
+    ]
+    imported = {
+        alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names
+    }
+    imported |= {
+        "." * node.level + (node.module or "")
+        for node in nodes
+        if isinstance(node, ast.ImportFrom) and node.level != 1
+    }
     assert {"math"} < imported <= ALLOWED
 
 
@@ -35,28 +56,41 @@ def test_the_engine_imports_no_threads_clocks_randomness_or_io():
 def released():
     """Return the files of 0.3.0 by their paths within the package."""
     command = ["git", "archive", "--format=zip", "3e359e39:sdk/python/src/hawserdb"]
-    archive = subprocess.run(command, cwd=pathlib.Path(__file__).parents[3], capture_output=True, check=False)
+    archive = subprocess.run(
+        command, cwd=pathlib.Path(__file__).parents[3], capture_output=True, check=False
+    )
     if archive.returncode:
         pytest.skip("this checkout lacks the commit of 0.3.0")
     with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
-        return {name: files.read(name).decode() for name in files.namelist() if name.endswith(".py")}
+        return {
+            name: files.read(name).decode() for name in files.namelist() if name.endswith(".py")
+        }
 
 
 def test_the_top_level_has_only_the_released_modules_and_private_packages(released):
     public = {path.partition("/")[0].removesuffix(".py") for path in released if path[0] != "_"}
-    found = {module.name for module in pkgutil.iter_modules(hawserdb.__path__) if not (module.ispkg and module.name[0] == "_")}
+    found = {
+        module.name
+        for module in pkgutil.iter_modules(hawserdb.__path__)
+        if not (module.ispkg and module.name[0] == "_")
+    }
     assert found == public
     assert len(public) == 29
 
 
 def test_released_modules_keep_their_classes_and_functions_and_classes_keep_their_module(released):
     adapters = ("a2a.py", "adk.py", "claude.py", "langchain.py")  # they need their frameworks
-    paths = [path for path in released if path[0] != "_" and "/" not in path and path not in adapters]
+    paths = [
+        path for path in released if path[0] != "_" and "/" not in path and path not in adapters
+    ]
     assert len(paths) == 21
     for path in paths:
         module = importlib.import_module("hawserdb." + path.removesuffix(".py"))
         for node in ast.parse(released[path]).body:
-            if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) and node.name[0] != "_":
+            if (
+                isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef)
+                and node.name[0] != "_"
+            ):
                 value = getattr(module, node.name)
                 assert pickle.loads(pickle.dumps(value)) is value
                 assert not isinstance(value, type) or value.__module__ == module.__name__

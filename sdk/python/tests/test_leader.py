@@ -66,7 +66,10 @@ def await_search():
 
 
 def counts(relays, route="state"):
-    return [sum(request["Path"].startswith("/v1/" + route) for request in relay.requests) for relay in relays]
+    return [
+        sum(request["Path"].startswith("/v1/" + route) for request in relay.requests)
+        for relay in relays
+    ]
 
 
 @contextlib.contextmanager
@@ -121,7 +124,10 @@ def test_searches_less_and_less_for_an_unreachable_leader(relays, clock, nobody)
         for _ in range(16):
             save(agent, 1)
             clock[0] += 5
-    assert (counts(relays), counts(relays, "openapi")) == ([16, 0, 0], [0, 5, 0])  # after 0, 5, 15, 35 and 75 s
+    assert (counts(relays), counts(relays, "openapi")) == (
+        [16, 0, 0],
+        [0, 5, 0],
+    )  # after 0, 5, 15, 35 and 75 s
 
 
 def test_the_search_skips_a_deposed_leader(relays):

@@ -21,7 +21,9 @@ def payloads(agent: Agent) -> list[Any]:
 
 
 @pytest.mark.parametrize("how", ["send", "save", "directly", "async"])
-def test_a_step_waits_for_an_agent_that_has_not_started(hawser: testing.Server, agent: Agent, how: str) -> None:
+def test_a_step_waits_for_an_agent_that_has_not_started(
+    hawser: testing.Server, agent: Agent, how: str
+) -> None:
     worker, attempts = hawser.agent(agent.name + "/worker"), []
 
     def step(turn: Turn[Any]) -> object:
@@ -53,7 +55,10 @@ def test_a_step_waits_for_an_agent_that_has_not_started(hawser: testing.Server, 
         return hawser.run(agent.name, step, start=0, ttl=6)
 
     def waits_for() -> list[str]:
-        return [i.get("waits_for") for i in hawser.call("GET", "health", query={"prefix": agent.name}).json()["instances"]]
+        return [
+            i.get("waits_for")
+            for i in hawser.call("GET", "health", query={"prefix": agent.name}).json()["instances"]
+        ]
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         running = pool.submit(run)
@@ -66,7 +71,9 @@ def test_a_step_waits_for_an_agent_that_has_not_started(hawser: testing.Server, 
     assert how == "directly" or len(attempts) == 1
 
 
-def test_a_save_that_fails_leaves_the_messages_to_the_next(hawser: testing.Server, agent: Agent) -> None:
+def test_a_save_that_fails_leaves_the_messages_to_the_next(
+    hawser: testing.Server, agent: Agent
+) -> None:
     worker = hawser.agent(agent.name + "/worker")
     agent.save({})
     agent.send("order")
@@ -83,7 +90,9 @@ def test_a_save_that_fails_leaves_the_messages_to_the_next(hawser: testing.Serve
     assert (payloads(agent), payloads(worker)) == ([], ["job"])
 
 
-def test_the_answer_to_a_first_step_waits_while_nobody_runs_the_agent(hawser: testing.Server, agent: Agent) -> None:
+def test_the_answer_to_a_first_step_waits_while_nobody_runs_the_agent(
+    hawser: testing.Server, agent: Agent
+) -> None:
     researcher = hawser.agent(agent.name + "/researcher")
     researcher.save({})
 

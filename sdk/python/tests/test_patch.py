@@ -113,16 +113,38 @@ def context():
 
 def describe(value, seen):
     """Return the contents, classes and aliases of a graph. It does not use the code under test."""
-    if not isinstance(value, (dict, list, tuple, collections.deque, types.SimpleNamespace, Item, Slotted, Settings, Wallet)):
+    if not isinstance(
+        value,
+        (
+            dict,
+            list,
+            tuple,
+            collections.deque,
+            types.SimpleNamespace,
+            Item,
+            Slotted,
+            Settings,
+            Wallet,
+        ),
+    ):
         is_resource = isinstance(value, (type(threading.Lock()), Connection, Service, io.StringIO))
         return type(value), None if is_resource else value
     if not isinstance(value, tuple):
         if id(value) in seen:
             return seen[id(value)][0]
         seen[id(value)] = len(seen), value
-    slots = {name: getattr(value, name, "unset") for name in ("_Slotted__hidden", "count", "unset") if isinstance(value, Slotted)}
-    attributes = {name: describe(part, seen) for name, part in (getattr(value, "__dict__", None) or slots).items()}
-    items = value.items() if isinstance(value, dict) else value if hasattr(value, "__iter__") else ()
+    slots = {
+        name: getattr(value, name, "unset")
+        for name in ("_Slotted__hidden", "count", "unset")
+        if isinstance(value, Slotted)
+    }
+    attributes = {
+        name: describe(part, seen)
+        for name, part in (getattr(value, "__dict__", None) or slots).items()
+    }
+    items = (
+        value.items() if isinstance(value, dict) else value if hasattr(value, "__iter__") else ()
+    )
     options = getattr(value, "maxlen", None), getattr(value, "default_factory", None)
     return type(value), attributes, [describe(item, seen) for item in items], options
 
@@ -228,14 +250,18 @@ def test_a_patch_for_another_structure_changes_nothing():
 
 
 def test_a_new_field_gets_its_default():
-    patch = record({}, lambda root: root.update(settings=Settings("x", 5))).replace(', ["limit", 5]', "")
+    patch = record({}, lambda root: root.update(settings=Settings("x", 5))).replace(
+        ', ["limit", 5]', ""
+    )
     replay(root := {}, patch)
     assert vars(root["settings"]) == {"password": "x", "limit": 1}
 
 
 def test_the_size_of_a_patch_does_not_depend_on_the_context():
     root = {"rows": [{"id": number} for number in range(5000)], "index": dict.fromkeys(range(5000))}
-    code = "c['rows'].pop(0); c['rows'].append(Decimal(1)); c['rows'][2500]['id'] = datetime.date.min"
+    code = (
+        "c['rows'].pop(0); c['rows'].append(Decimal(1)); c['rows'][2500]['id'] = datetime.date.min"
+    )
     code += "; c['index'] = {**c['index'], 1: 1}"
     assert len(record(root, run(code))) < 600
     assert (root["rows"][-1], root["rows"][2500]["id"]) == (Decimal(1), datetime.date.min)
@@ -248,10 +274,21 @@ def test_random_changes(seed):
             containers = [root]
             for container in containers:
                 children = container.values() if isinstance(container, dict) else container
-                containers += [one for one in children if isinstance(one, (dict, list)) and all(one is not c for c in containers)]
-            target, value = rng.choice(containers), rng.choice([rng.randrange(3), [], {}, [1, 1], rng.choice(containers)])
+                containers += [
+                    one
+                    for one in children
+                    if isinstance(one, (dict, list)) and all(one is not c for c in containers)
+                ]
+            target, value = (
+                rng.choice(containers),
+                rng.choice([rng.randrange(3), [], {}, [1, 1], rng.choice(containers)]),
+            )
             if target and rng.random() < 0.3:
-                target.pop(rng.choice(list(target)) if isinstance(target, dict) else rng.randrange(len(target)))
+                target.pop(
+                    rng.choice(list(target))
+                    if isinstance(target, dict)
+                    else rng.randrange(len(target))
+                )
             elif isinstance(target, dict):
                 target[rng.choice("abcd")] = value
             else:

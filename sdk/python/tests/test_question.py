@@ -42,24 +42,34 @@ def is_empty(agent: Agent) -> bool:
     return agent._inbox(0, 0) == []
 
 
-def test_a_question_is_asked_once_though_its_process_dies(hawser: testing.Server, agent: Agent) -> None:
+def test_a_question_is_asked_once_though_its_process_dies(
+    hawser: testing.Server, agent: Agent
+) -> None:
     researcher = hawser.agent(agent.name + "/researcher")
     researcher.save({"answered": 0})
     command = [sys.executable, "-c", ASKER, agent.name, researcher.name]
     environment = {**os.environ, "HAWSER_URL": hawser.url}
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as first:
         until(lambda: not is_empty(researcher))
-        with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as second:
+        with subprocess.Popen(
+            command, env=environment, stdout=subprocess.PIPE, text=True
+        ) as second:
             first.kill()
             assert next(second.stdout or iter(())) == "asking\n"
             assert hawser.run(researcher.name, answer_one, start={}) == {"answered": 2}
-            assert second.communicate(timeout=120)[0] == "{'facts': ['1: What is a rope?', '2: What is a rope?']}\n"
+            assert (
+                second.communicate(timeout=120)[0]
+                == "{'facts': ['1: What is a rope?', '2: What is a rope?']}\n"
+            )
     assert is_empty(agent)
     assert is_empty(researcher)
 
 
 def test_a_late_answer_is_dropped(hawser: testing.Server, agent: Agent) -> None:
-    researcher, other = hawser.agent(agent.name + "/researcher"), hawser.agent(agent.name + "/other")
+    researcher, other = (
+        hawser.agent(agent.name + "/researcher"),
+        hawser.agent(agent.name + "/other"),
+    )
     researcher.save({"answered": 1})
     other.save(0)
 
@@ -85,11 +95,28 @@ def test_programs_ask(hawser: testing.Server, agent: Agent) -> None:
     assert hawser.ask(agent.name, "Is there anybody?", timeout=0) is None
     agent.save({"answered": 0}, consume=agent._inbox(0, 0))
     port = urlsplit(hawser.url).port or 0
-    command = [dev.binary(), "message", "ask", agent.name, "--wait", "1m", "--endpoints", f"127.0.0.1:{port - testing.PORTS}"]
+    command = [
+        dev.binary(),
+        "message",
+        "ask",
+        agent.name,
+        "--wait",
+        "1m",
+        "--endpoints",
+        f"127.0.0.1:{port - testing.PORTS}",
+    ]
     with concurrent.futures.ThreadPoolExecutor() as pool:
         answers = [
-            pool.submit(lambda: subprocess.run(command, input='"from Go"', capture_output=True, text=True, check=True).stdout),
-            pool.submit(lambda: getattr(hawser.ask(agent.name, "from Python"), "payload", b"").decode()),
+            pool.submit(
+                lambda: (
+                    subprocess.run(
+                        command, input='"from Go"', capture_output=True, text=True, check=True
+                    ).stdout
+                )
+            ),
+            pool.submit(
+                lambda: getattr(hawser.ask(agent.name, "from Python"), "payload", b"").decode()
+            ),
         ]
         until(lambda: len(agent._inbox(0, 0)) == 2)
         hawser.run(agent.name, answer_one, start={})

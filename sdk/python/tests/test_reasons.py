@@ -21,13 +21,21 @@ def test_a_gap_in_a_session_has_a_reason_code(db):
     assert raised.value.reason_code == "sequence_gap"
 
 
-@pytest.mark.parametrize(("sent", "expected"), [({}, "inbox_full"), ({"reason_code": ""}, ""), ({"reason_code": "new"}, "new")])
+@pytest.mark.parametrize(
+    ("sent", "expected"),
+    [({}, "inbox_full"), ({"reason_code": ""}, ""), ({"reason_code": "new"}, "new")],
+)
 def test_only_the_text_of_an_old_node_counts(sent, expected):
-    assert from_problem({"code": "overloaded", "detail": "the inbox is full", **sent}).reason_code == expected
+    assert (
+        from_problem({"code": "overloaded", "detail": "the inbox is full", **sent}).reason_code
+        == expected
+    )
 
 
 def test_a_program_may_ask_in_the_words_of_a_failure(db):
-    asks = durable.workflow(lambda run: run.ask("The run has failed: no. Try it again?", choices=["again"]))
+    asks = durable.workflow(
+        lambda run: run.ask("The run has failed: no. Try it again?", choices=["again"])
+    )
     advance(db, asks, "a")
     assert durable.status("a", hawser=db).state == "waiting"
     assert db.agent("runs/a").show().version.labels["question_kind"] == "program"
@@ -43,7 +51,11 @@ def test_a_failure_does_not_depend_on_its_words(db, monkeypatch):
     with pytest.raises(ZeroDivisionError):
         divides.run("a", hawser=db)
     status = durable.status("a", hawser=db)
-    assert (status.state, status.reason, [*status.questions]) == ("failed", "ZeroDivisionError: division by zero", ["Once more?"])
+    assert (status.state, status.reason, [*status.questions]) == (
+        "failed",
+        "ZeroDivisionError: division by zero",
+        ["Once more?"],
+    )
     assert db.agent("runs/a").show().version.labels["question_kind"] == "failed"
     durable.retry("a", hawser=db)
     advance(db, divides, "a")

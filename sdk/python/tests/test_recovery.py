@@ -36,9 +36,18 @@ def test_never_returns_to_the_cluster_that_a_recovery_has_replaced(tmp_path):
                 flags = {"name": f"n{i}", "data-dir": tmp_path / f"n{i}", "bootstrap-expect": 3}
                 flags["cluster-secret-file"] = tmp_path / "secret"
                 flags["join"] = ",".join(f"127.0.0.1:{port + 1}" for port in ports)
-                for kind, offset in {"client": 0, "peer": 1, "gossip": 2, "http": testing.PORTS}.items():
+                for kind, offset in {
+                    "client": 0,
+                    "peer": 1,
+                    "gossip": 2,
+                    "http": testing.PORTS,
+                }.items():
                     flags[kind + "-addr"] = f"127.0.0.1:{ports[i] + offset}"
-                process = stack.enter_context(subprocess.Popen([binary(), "server", *(f"--{k}={v}" for k, v in flags.items())]))
+                process = stack.enter_context(
+                    subprocess.Popen(
+                        [binary(), "server", *(f"--{k}={v}" for k, v in flags.items())]
+                    )
+                )
                 stack.callback(process.kill)
             until(lambda: all(answers(urls[i]) for i in nodes))
             yield
@@ -49,7 +58,9 @@ def test_never_returns_to_the_cluster_that_a_recovery_has_replaced(tmp_path):
             counter.save(2)
             with Hawser(urls[0], timeout=60) as survivor:
                 assert survivor.agent("counter").load() == 2
-        subprocess.run([binary(), "cluster", "recover", tmp_path / "n0", "--in-place", "--yes"], check=True)
+        subprocess.run(
+            [binary(), "cluster", "recover", tmp_path / "n0", "--in-place", "--yes"], check=True
+        )
         with running(0):
             counter.save(counter.load() + 3)
         with running(1, 2):
@@ -87,7 +98,10 @@ def test_follows_a_replaced_cluster_only_on_this_machine(hawser, newer, agent, i
     agent.save("own")
     with Hawser(hawser.url, timeout=5) as client:
         assert client.agent(agent.name).load() == "own"
-        client._transport._endpoints, client._transport.is_local = newer._transport._endpoints, is_local
+        client._transport._endpoints, client._transport.is_local = (
+            newer._transport._endpoints,
+            is_local,
+        )
         if is_local:
             assert client.agent(agent.name).load(default="new") == "new"
         else:
@@ -99,10 +113,15 @@ def test_follows_a_replaced_cluster_only_on_this_machine(hawser, newer, agent, i
 
 def test_the_environment_selects_the_cluster(hawser, newer, agent, monkeypatch):
     agent.save("own")
-    monkeypatch.setenv("HAWSER_CLUSTER", hawser.call("GET", "agents").headers["Cluster-Id"].partition(".")[0])
+    monkeypatch.setenv(
+        "HAWSER_CLUSTER", hawser.call("GET", "agents").headers["Cluster-Id"].partition(".")[0]
+    )
     monkeypatch.setenv("HAWSER_URL", f"{newer.url},{hawser.url}")
     with Hawser() as client, Hawser(newer.url) as explicit:
-        assert (client.agent(agent.name).load(), explicit.agent(agent.name).load(default=None)) == ("own", None)
+        assert (client.agent(agent.name).load(), explicit.agent(agent.name).load(default=None)) == (
+            "own",
+            None,
+        )
     monkeypatch.setenv("HAWSER_CLUSTER", "production")
     with pytest.raises(Invalid, match="HAWSER_CLUSTER"):
         Hawser()

@@ -42,19 +42,28 @@ def test_lists_who_is_registered(hawser: testing.Server, agent: Agent) -> None:
     with instances(hawser, agent.name, **{"a/b:c (1)": {"labels": {"zone": "x"}}}):
         with hawser.agent(agent.name + "/stranger").claim() as own:
             own.save({"address": "no instance"})
-            assert [(i.name, i.labels) for i in service.instances()] == [("a/b:c (1)", {"zone": "x"})]
-        assert hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"  # as in Go
+            assert [(i.name, i.labels) for i in service.instances()] == [
+                ("a/b:c (1)", {"zone": "x"})
+            ]
+        assert (
+            hawser.agent(agent.name + "/a%2Fb:c%20%281%29").load()["address"] == "a/b:c (1):80"
+        )  # as in Go
     until(lambda: not service.instances())
     with pytest.raises(CallFailed, match="no registered instance") as failed:
         service.call(print)
     assert failed.value.attempts == 2
     with pytest.raises(Invalid), hawser.register("no//name", "x"):
         pass
-    with pytest.raises(TypeError, match="AsyncHawser"), hawser.register(agent.name, "x", check=asyncio.Event().wait):
+    with (
+        pytest.raises(TypeError, match="AsyncHawser"),
+        hawser.register(agent.name, "x", check=asyncio.Event().wait),
+    ):
         pass
 
 
-def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, agent: Agent) -> None:
+def test_a_key_stays_with_its_instance_until_that_fails(
+    hawser: testing.Server, agent: Agent
+) -> None:
     asked = []
 
     def ask(instance: Instance) -> str:
@@ -65,7 +74,9 @@ def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, 
 
     with instances(hawser, agent.name, a={}, b={}, c={}):
         service = hawser.service(agent.name)
-        assert "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS  # same as Go
+        assert (
+            "".join(service.call(lambda i: i.name, key=str(key)) for key in range(12)) == KEYS
+        )  # same as Go
         key = str(KEYS.index("b"))
         with pytest.raises(CallFailed):  # the call may have been executed, so it is not retried
             service.call(ask, key=key)
@@ -74,7 +85,9 @@ def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, 
         assert asked == ["b", "b", other]
 
 
-def test_a_frozen_instance_is_overtaken(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_frozen_instance_is_overtaken(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(registry, "FIRST_HEDGE", 0.05)
     monkeypatch.setattr(registry, "MIN_EJECTION", 600)
     thaw, asked = threading.Event(), []
@@ -96,13 +109,24 @@ def test_an_unhealthy_instance_is_skipped(hawser: testing.Server, agent: Agent) 
     service = hawser.service(agent.name)
     with instances(hawser, agent.name, a={"load": lambda: 7}), Hawser(hawser.url) as sick:
         with sick.register(agent.name, "sick:80", check=lambda: 1 / 0, ttl=6):
-            until(lambda: [i.address for i in service.instances() if i.health == "unhealthy"] == ["sick:80"])
+            until(
+                lambda: (
+                    [i.address for i in service.instances() if i.health == "unhealthy"]
+                    == ["sick:80"]
+                )
+            )
             assert {service.call(lambda i: i.address) for _ in range(20)} == {"a:80"}
         until(lambda: [i.load for i in service.instances()] == [7])
 
 
-def test_registers_again_and_keeps_the_list_while_the_cluster_is_away(hawser: testing.Server, agent: Agent) -> None:
-    with Relay(hawser.url) as relay, Hawser(relay.url) as client, hawser.register(agent.name, "here:80", ttl=12):
+def test_registers_again_and_keeps_the_list_while_the_cluster_is_away(
+    hawser: testing.Server, agent: Agent
+) -> None:
+    with (
+        Relay(hawser.url) as relay,
+        Hawser(relay.url) as client,
+        hawser.register(agent.name, "here:80", ttl=12),
+    ):
         service = client.service(agent.name)
         until(service.instances)
         [holding] = hawser.call("GET", "claims", query={"prefix": agent.name}).json()["holdings"]
@@ -132,14 +156,24 @@ def test_suggested_command_passes_the_name(hawser: testing.Server, name: str) ->
         hawser.service(name, attempts=1).call(print)
     command = str(failed.value).partition("see: ")[2]
     out = subprocess.run(
-        ["sh", "-c", 'hawser() { printf "<%s>" "$@"; }; ' + command], capture_output=True, text=True, check=True
+        ["sh", "-c", 'hawser() { printf "<%s>" "$@"; }; ' + command],
+        capture_output=True,
+        text=True,
+        check=True,
     ).stdout
     assert out == f"<agent><claims>{'<-->' if name.startswith('-') else ''}<{name}>"
 
 
 def test_refusal_suggests_a_grant_for_the_service(hawser: testing.Server) -> None:
     grant = "an administrator can grant it: hawser access grant ci write search"
-    with Relay(hawser.url) as relay, type("Named", (Hawser,), {"instance": "host-7"})(relay.url) as db:
-        relay.faults.append(json.dumps({"code": "permission_denied", "retry": "never", "detail": grant + "/host-7"}).encode())
+    with (
+        Relay(hawser.url) as relay,
+        type("Named", (Hawser,), {"instance": "host-7"})(relay.url) as db,
+    ):
+        relay.faults.append(
+            json.dumps(
+                {"code": "permission_denied", "retry": "never", "detail": grant + "/host-7"}
+            ).encode()
+        )
         with pytest.raises(HawserError, match=grant + "$"), db.register("search", "a:1"):
             pass

@@ -14,19 +14,33 @@ from outside import python
 from released import RECORDINGS
 
 RELEASE_0_3_0 = "3e359e39"  # its replay is too slow for the gate
-COMMITS = sorted({RELEASE_0_3_0, "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))})
+COMMITS = sorted(
+    {RELEASE_0_3_0, "0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{JOURNALS}"))}
+)
 BASIC = 131  # the first runs of a recording, which use each feature alone
 
 
-@pytest.mark.parametrize("commit", [pytest.param(each, marks=[pytest.mark.full] * (each == RELEASE_0_3_0)) for each in COMMITS])
+@pytest.mark.parametrize(
+    "commit",
+    [pytest.param(each, marks=[pytest.mark.full] * (each == RELEASE_0_3_0)) for each in COMMITS],
+)
 @pytest.mark.parametrize(
     "runs",
-    [pytest.param(slice(BASIC), id="basic"), pytest.param(slice(BASIC, None), id="combined", marks=pytest.mark.full)],
+    [
+        pytest.param(slice(BASIC), id="basic"),
+        pytest.param(slice(BASIC, None), id="combined", marks=pytest.mark.full),
+    ],
 )
 def test_a_recorded_run_finishes_from_every_save(commit: str, runs: slice) -> None:
     """$TEST_JOURNALS is a regular expression that selects other runs."""
     names = [*load_journals(RECORDINGS / commit)][runs]
     pattern = os.environ.get("TEST_JOURNALS") or f"^({'|'.join(names)})$"
-    with python("-m", "journals.replay", str(RECORDINGS / commit), pattern, folder=pathlib.Path(__file__).parent) as process:
+    with python(
+        "-m",
+        "journals.replay",
+        str(RECORDINGS / commit),
+        pattern,
+        folder=pathlib.Path(__file__).parent,
+    ) as process:
         report = process.communicate()[0]
     assert process.returncode == 0, report

@@ -16,7 +16,9 @@ from hawserdb.testing import plugin
 hawser = plugin.hawser
 DAY = datetime.timedelta(days=1)
 COMMITS = sorted({"0c0f2053", *(file.parent.name for file in RECORDINGS.glob(f"*/{FILE}"))})
-RETURN = datetime.datetime(2060, 3, 28, 12, tzinfo=UTC)  # a Sunday; no worker has run since Wednesday, 24 March
+RETURN = datetime.datetime(
+    2060, 3, 28, 12, tzinfo=UTC
+)  # a Sunday; no worker has run since Wednesday, 24 March
 
 # The day of March and the time in UTC of each new run: when a worker returns, and in the next 24 hours.
 EXPECTED = {
@@ -67,7 +69,9 @@ def test_recorded_series_continue_after_downtime(hawser, commit):
     assert {name: (short(at_return[name]), short(later[name])) for name in EXPECTED} == EXPECTED
     last = max(recorded["daily-from-now"])  # its time of day is that of the recorder's start
     days = range(1, (RETURN + DAY - last).days + 1)
-    assert at_return["daily-from-now"] | later["daily-from-now"] == {last + number * DAY for number in days}
+    assert at_return["daily-from-now"] | later["daily-from-now"] == {
+        last + number * DAY for number in days
+    }
     assert list(durable.list()) == []  # every run has ended
 
 
@@ -75,11 +79,23 @@ def test_recorded_series_continue_after_downtime(hawser, commit):
 def test_recorded_series_that_the_upgrade_edits_do_not_run_for_the_past(hawser, commit):
     recording = json.loads((RECORDINGS / commit / FILE).read_text(encoding="utf-8"))
     store(hawser, recording["versions"])
-    edits = {"daily-catch-up": 1, "cron-catch-up": "0 9 * * *", "cron-not-yet": "0 9 * * TUE,SAT", "hours": "0 5 * * *"}
+    edits = {
+        "daily-catch-up": 1,
+        "cron-catch-up": "0 9 * * *",
+        "cron-not-yet": "0 9 * * TUE,SAT",
+        "hours": "0 5 * * *",
+    }
     recorded = {name: periods(name) for name in edits}
 
     hawser.advance(END + DAY - hawser.now())
-    hawser.worker(*(workflow_of(name, {**recording["declarations"][name], "period": edits[name]}) for name in edits))
+    hawser.worker(
+        *(
+            workflow_of(name, {**recording["declarations"][name], "period": edits[name]})
+            for name in edits
+        )
+    )
     hawser.until_idle()
     found = {name: short(periods(name) - recorded[name]) for name in edits}
-    assert found == dict.fromkeys(edits, "") | {"daily-catch-up": "25T03:00"}  # both of its schedules have this missed period
+    assert found == dict.fromkeys(edits, "") | {
+        "daily-catch-up": "25T03:00"
+    }  # both of its schedules have this missed period

@@ -72,7 +72,9 @@ class Program(subprocess.Popen[str]):
         found = []
         for folder in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                is_child = int((folder / "stat").read_text().rpartition(")")[2].split()[1]) == self.pid
+                is_child = (
+                    int((folder / "stat").read_text().rpartition(")")[2].split()[1]) == self.pid
+                )
                 if is_child and b"renewer_main" in (folder / "cmdline").read_bytes():
                     found.append(int(folder.name))
         return found
@@ -91,9 +93,18 @@ def start(hawser: testing.Server, tmp_path: Path) -> Iterator[Start]:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(program.pid, signal.SIGKILL)
 
-        def begin(name: str, code: str, first: str = "blocks", before: str = "", **variables: str) -> Program:
+        def begin(
+            name: str, code: str, first: str = "blocks", before: str = "", **variables: str
+        ) -> Program:
             program = Program(
-                [sys.executable, "-W", "error::ResourceWarning", "-c", before + PRELUDE + code, name],
+                [
+                    sys.executable,
+                    "-W",
+                    "error::ResourceWarning",
+                    "-c",
+                    before + PRELUDE + code,
+                    name,
+                ],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
@@ -157,7 +168,9 @@ hold(replace)
 """
 
 
-def test_a_blocked_process_keeps_what_it_owns(hawser: testing.Server, start: Start, nobody: str) -> None:
+def test_a_blocked_process_keeps_what_it_owns(
+    hawser: testing.Server, start: Start, nobody: str
+) -> None:
     many = start("keep/many", MANY, NOBODY=nobody)
     [renewer] = many.renewers()  # one renewer serves all holds and clients
     assert b"hwt_secret" not in Path(f"/proc/{renewer}/cmdline").read_bytes()
@@ -165,8 +178,12 @@ def test_a_blocked_process_keeps_what_it_owns(hawser: testing.Server, start: Sta
     others = {
         "async": start("keep/async", ASYNC),
         "replaced": start("keep/replaced", REPLACED),
-        "interrupted": start("keep/interrupted", "signal.signal(signal.SIGINT, lambda *_: None); hold()"),
-        "unlimited": start("keep/unlimited", "hold(lambda lock: (lock.progress(1), lock.progress(None)))"),
+        "interrupted": start(
+            "keep/interrupted", "signal.signal(signal.SIGINT, lambda *_: None); hold()"
+        ),
+        "unlimited": start(
+            "keep/unlimited", "hold(lambda lock: (lock.progress(1), lock.progress(None)))"
+        ),
     }
     os.killpg(others["interrupted"].pid, signal.SIGINT)  # Ctrl-C, which the program survives
     with hawser.lock("keep/queue"):
@@ -176,7 +193,9 @@ def test_a_blocked_process_keeps_what_it_owns(hawser: testing.Server, start: Sta
         stays_taken(hawser, "keep/many/59")
         assert waiters(hawser, "keep/queue") == 1
     assert queued.wake() == "owns"
-    assert {name: program.wake() for name, program in others.items()} == dict.fromkeys(others, "owns")
+    assert {name: program.wake() for name, program in others.items()} == dict.fromkeys(
+        others, "owns"
+    )
     assert pool.wake() == "owns"
     assert many.wake() == "saved 1"
     for program in (many, pool):
@@ -204,16 +223,30 @@ subprocess.run(["true"], check=True)
 
 
 def test_the_renewer_works_under_monkey_patching(hawser: testing.Server, start: Start) -> None:
-    quiet = {"PYTHONWARNINGS": "ignore"}  # eventlet is deprecated, and gevent warns about a late patch
+    quiet = {
+        "PYTHONWARNINGS": "ignore"
+    }  # eventlet is deprecated, and gevent warns about a late patch
     programs = {}
     for library, patch in PATCHES.items():
-        programs[f"{library}/early"] = start(f"{library}/early", GREEN + "hold()", before=patch, **quiet)
-        client = "hawser = Hawser()" if library == "eventlet" else ""  # its patch breaks every existing threading.Condition
-        programs[f"{library}/late"] = start(f"{library}/late", patch + client + GREEN + "hold()", **quiet)
-    programs["gevent/replaced"] = start("gevent/replaced", REPLACED, before=PATCHES["gevent"], **quiet)
-    assert {name: len(program.renewers()) for name, program in programs.items()} == dict.fromkeys(programs, 1)
+        programs[f"{library}/early"] = start(
+            f"{library}/early", GREEN + "hold()", before=patch, **quiet
+        )
+        client = (
+            "hawser = Hawser()" if library == "eventlet" else ""
+        )  # its patch breaks every existing threading.Condition
+        programs[f"{library}/late"] = start(
+            f"{library}/late", patch + client + GREEN + "hold()", **quiet
+        )
+    programs["gevent/replaced"] = start(
+        "gevent/replaced", REPLACED, before=PATCHES["gevent"], **quiet
+    )
+    assert {name: len(program.renewers()) for name, program in programs.items()} == dict.fromkeys(
+        programs, 1
+    )
     stays_taken(hawser, "gevent/replaced")
-    assert {name: program.wake() for name, program in programs.items()} == dict.fromkeys(programs, "owns")
+    assert {name: program.wake() for name, program in programs.items()} == dict.fromkeys(
+        programs, "owns"
+    )
 
 
 QUEUED = """
@@ -251,7 +284,9 @@ hold(lambda _: os.execv(sys.executable, [sys.executable, "-c", "print('blocks', 
 """
 
 
-def test_a_process_that_does_not_work_loses_what_it_owns(hawser: testing.Server, start: Start) -> None:
+def test_a_process_that_does_not_work_loses_what_it_owns(
+    hawser: testing.Server, start: Start
+) -> None:
     codes = {
         "killed": FORKS,
         "execs": EXECS,
@@ -295,7 +330,9 @@ with hawser.lock(name, ttl=ttl):
 """
 
 
-def test_a_grant_that_is_over_opens_no_block(hawser: testing.Server, start: Start, tmp_path: Path) -> None:
+def test_a_grant_that_is_over_opens_no_block(
+    hawser: testing.Server, start: Start, tmp_path: Path
+) -> None:
     """A waiter is suspended before its grant arrives, and reads it when the next process has the lock."""
     with hawser.lock("late"):
         late = start("late", LATE, "waits")
@@ -336,8 +373,14 @@ def test_the_renewer_proves_who_calls_and_reports(start: Start, tmp_path: Path) 
         def answer(self) -> None:
             body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}")
             token = self.headers["Authorization"]
-            seen.extend((token, (report["steps"], report["waiting"])) for report in body.get("reports", ()))
-            lost = [{"lease": lease, "reason": "handover"} for lease in body.get("leases", ()) if token == "Bearer hwt_two"]
+            seen.extend(
+                (token, (report["steps"], report["waiting"])) for report in body.get("reports", ())
+            )
+            lost = [
+                {"lease": lease, "reason": "handover"}
+                for lease in body.get("leases", ())
+                if token == "Bearer hwt_two"
+            ]
             self.send_response(200)
             self.send_header("Content-Type", "application/json")
             self.end_headers()

@@ -45,13 +45,18 @@ EXAMPLE = pathlib.Path(__file__).parents[1] / "examples/researcher.py"
 def start(hawser: testing.Server, *command: object) -> subprocess.Popen[str]:
     """Start a Python program against the node."""
     environment = {**os.environ, "HAWSER_URL": hawser.url}
-    return subprocess.Popen([sys.executable, *map(str, command)], stdout=subprocess.PIPE, text=True, env=environment)
+    return subprocess.Popen(
+        [sys.executable, *map(str, command)], stdout=subprocess.PIPE, text=True, env=environment
+    )
 
 
 def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
     with start(hawser, EXAMPLE, 0.5) as first:
         assert first.stdout is not None
-        assert [first.stdout.readline() for _ in range(2)] == ["searching ropes\n", "searching knots\n"]
+        assert [first.stdout.readline() for _ in range(2)] == [
+            "searching ropes\n",
+            "searching knots\n",
+        ]
         with start(hawser, EXAMPLE, 0) as second:
             first.kill()
             output, _ = second.communicate(timeout=60)
@@ -142,7 +147,9 @@ def survive(hawser: testing.Server, faults: int, log: pathlib.Path) -> None:
         if kind == "result":
             known.add(number)
         elif number in known and late:
-            thawed.remove(late[0])  # the process was frozen just before the call, so the late call is unavoidable
+            thawed.remove(
+                late[0]
+            )  # the process was frozen just before the call, so the late call is unavoidable
         else:
             assert number not in known, f"call {number} was made again after its result was known"
             calls += 1
@@ -164,7 +171,9 @@ def test_goes_on_while_the_leader_dies() -> None:
     def step(turn: Turn[list[int]]) -> None:
         if len(turn.state) == 150:
             raise Done
-        turn.state.append(turn.effect(f"call {len(turn.state)}", call, len(turn.state), on_unknown="retry"))
+        turn.state.append(
+            turn.effect(f"call {len(turn.state)}", call, len(turn.state), on_unknown="retry")
+        )
 
     with testing.server(nodes=3) as cluster:
         assert cluster.run("x", step, start=[]) == list(range(150))
@@ -285,7 +294,17 @@ def test_saves_under_hawser_agent_run(hawser: testing.Server, agent: Agent) -> N
     program = "import sys; from hawserdb import Hawser; a = Hawser().agent(sys.argv[1]); a.save(a.load() + 1)"
     port = urlsplit(hawser.url).port or 0
     options = ["--endpoints", f"127.0.0.1:{port - testing.PORTS}", agent.name]
-    command = [dev.binary(), "agent", "run", *options, "--", sys.executable, "-c", program, agent.name]
+    command = [
+        dev.binary(),
+        "agent",
+        "run",
+        *options,
+        "--",
+        sys.executable,
+        "-c",
+        program,
+        agent.name,
+    ]
     subprocess.run(command, check=True, env={**os.environ, "HAWSER_URL": hawser.url})
     assert agent.load() == 2
 
@@ -390,10 +409,14 @@ def test_states_of_older_programs_are_migrated(hawser: testing.Server, agent: Ag
 
     agent.save({"note": "old"}, schema="research/1")
     migrations = {"research/1": lambda state: {"notes": [state["note"]]}}
-    found = hawser.run(agent.name, step, start={"notes": []}, schema="research/2", migrations=migrations)
+    found = hawser.run(
+        agent.name, step, start={"notes": []}, schema="research/2", migrations=migrations
+    )
     assert found == {"notes": ["old", "new"]}
     assert agent.show().version.schema == "research/2"  # type: ignore[union-attr]
-    with pytest.raises(HawserError, match="'research/2', and there is no migration from it to 'research/1'"):
+    with pytest.raises(
+        HawserError, match="'research/2', and there is no migration from it to 'research/1'"
+    ):
         hawser.run(agent.name, step, start={}, schema="research/1")
     assert agent.show().head == 2
 
@@ -410,7 +433,12 @@ def test_reports_how_it_does(hawser: testing.Server, agent: Agent) -> None:
 
     thread = threading.Thread(target=hawser.run, args=(agent.name, step), kwargs={"start": 0})
     thread.start()
-    until(lambda: [(i["steps"], i["waits_for"]) for i in health() if i.get("waits_for")] == [(2, "a message")])
+    until(
+        lambda: (
+            [(i["steps"], i["waits_for"]) for i in health() if i.get("waits_for")]
+            == [(2, "a message")]
+        )
+    )
     agent.send("end")
     thread.join()
 
@@ -422,13 +450,17 @@ def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, age
 
 
 @pytest.mark.parametrize("is_lost_first", [False, True])
-def test_ends_when_its_cluster_is_replaced(hawser: testing.Server, agent: Agent, is_lost_first: bool) -> None:
+def test_ends_when_its_cluster_is_replaced(
+    hawser: testing.Server, agent: Agent, is_lost_first: bool
+) -> None:
     """The process notices the new cluster at a save, or at the claim after it has lost the agent."""
     time.sleep(1)  # a cluster's generation is its creation time in whole seconds
     with testing.server() as new, Hawser(hawser.url) as db:
 
         def step(turn: Turn[int]) -> None:
-            assert db._transport._endpoints is not new._transport._endpoints, "the agent runs in the new cluster"
+            assert db._transport._endpoints is not new._transport._endpoints, (
+                "the agent runs in the new cluster"
+            )
             turn.state += 1
             if turn.state == 2:
                 db._transport._endpoints = new._transport._endpoints

@@ -19,7 +19,9 @@ WAITS = 'the resolution of effect "pay"'
 
 
 def busy(seconds):
-    return urllib.error.HTTPError("http://model.test", 429, "Too Many Requests", {"Retry-After": str(seconds)}, None)
+    return urllib.error.HTTPError(
+        "http://model.test", 429, "Too Many Requests", {"Retry-After": str(seconds)}, None
+    )
 
 
 def refuse():
@@ -60,7 +62,12 @@ def test_owner_and_standby_wait_for_the_resolution(hawser, agent):
     leave_open(agent)
     with pytest.raises(RuntimeError):
         hawser.run(agent.name, step, start="")
-    runs = [in_background(hawser.run, agent.name, step, start="", once=True, ttl=10, wait_for_resolution=True) for _ in range(2)]
+    runs = [
+        in_background(
+            hawser.run, agent.name, step, start="", once=True, ttl=10, wait_for_resolution=True
+        )
+        for _ in range(2)
+    ]
     until(lambda: owner(agent).get("waits_for") == WAITS)
     agent.resolve_effect("pay", "done", result="receipt", reason="found at the bank")
     until(lambda: all(runs))
@@ -80,14 +87,21 @@ def test_an_effect_of_the_same_claim_is_resolved_without_force(hawser, agent):
         if not calls:
             threads.submit(turn.effect, "ship", ship)
             until(lambda: calls)
-        turn.state = [turn.effect("pay", lambda: "paid" if release.is_set() else refuse()), turn.effect("ship", ship)]
+        turn.state = [
+            turn.effect("pay", lambda: "paid" if release.is_set() else refuse()),
+            turn.effect("ship", ship),
+        ]
         raise Done
 
     with ThreadPoolExecutor() as threads:
         try:
-            run = in_background(hawser.run, agent.name, step, start=[], ttl=6, wait_for_resolution=True)
+            run = in_background(
+                hawser.run, agent.name, step, start=[], ttl=6, wait_for_resolution=True
+            )
             until(lambda: owner(agent).get("waits_for") == WAITS)
-            fence = lambda: [h["fence"] for h in hawser.call("GET", "claims/" + agent.name).json()["holders"]]  # noqa: E731
+            fence = lambda: [  # noqa: E731
+                h["fence"] for h in hawser.call("GET", "claims/" + agent.name).json()["holders"]
+            ]  # noqa: E731, RUF100
             first = fence()
         finally:
             release.set()
@@ -109,7 +123,10 @@ def test_an_async_step_waits_and_gets_a_failed_resolution(hawser, agent):
         raise group
 
     leave_open(agent)
-    run = in_background(asyncio.run, AsyncHawser(hawser.url).run(agent.name, step, start="", wait_for_resolution=True))
+    run = in_background(
+        asyncio.run,
+        AsyncHawser(hawser.url).run(agent.name, step, start="", wait_for_resolution=True),
+    )
     until(lambda: owner(agent).get("waits_for") == WAITS)
     agent.resolve_effect("pay", "failed", reason="the card is blocked")
     until(lambda: run)
@@ -141,7 +158,9 @@ def test_a_long_pause_is_reported_and_ends_with_a_stop(hawser, agent):
     async def main():
         task = asyncio.create_task(AsyncHawser(hawser.url).run(agent.name, step, start=""))
         await asyncio.to_thread(until, lambda: "429" in owner(agent).get("waits_for", ""))
-        await asyncio.to_thread(until, lambda: (report := owner(agent))["state"] == "healthy" and report["waiting"])
+        await asyncio.to_thread(
+            until, lambda: (report := owner(agent))["state"] == "healthy" and report["waiting"]
+        )
         task.cancel()
         await asyncio.wait([task], timeout=60)
         assert task.cancelled()

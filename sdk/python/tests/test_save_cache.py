@@ -46,7 +46,13 @@ INVALID = [float("nan"), "\ud800", b"x", {1: 2}]
 def random_value(rng, depth=0):
     kind = rng.randrange(40 if depth < 3 else 25)
     if kind < 25:
-        return rng.choice(CONVERTED) if kind == 0 else rng.choice(PLAIN) if kind < 18 else rng.randbytes(rng.randrange(60)).hex()
+        return (
+            rng.choice(CONVERTED)
+            if kind == 0
+            else rng.choice(PLAIN)
+            if kind < 18
+            else rng.randbytes(rng.randrange(60)).hex()
+        )
     items = [random_value(rng, depth + 1) for _ in range(rng.randrange(6 if depth else 14))]
     if kind < 32:
         return items
@@ -61,7 +67,11 @@ def containers_of(value):
         return [vars(value), *containers_of(value.text), *containers_of(value.parts)]
     if not isinstance(value, (dict, list, tuple)):
         return []
-    inner = [found for item in (value.values() if isinstance(value, dict) else value) for found in containers_of(item)]
+    inner = [
+        found
+        for item in (value.values() if isinstance(value, dict) else value)
+        for found in containers_of(item)
+    ]
     return inner if isinstance(value, tuple) else [value, *inner]
 
 
@@ -70,12 +80,18 @@ def change(rng, state):
     containers = containers_of(state)
     target = rng.choice(containers if rng.random() < 0.5 else sorted(containers, key=len)[-3:])
     value, shared = random_value(rng, 1), rng.choice(containers)
-    if rng.random() < 0.15 and len(inner := containers_of(shared)) < 10 and all(target is not other for other in inner):
+    if (
+        rng.random() < 0.15
+        and len(inner := containers_of(shared)) < 10
+        and all(target is not other for other in inner)
+    ):
         value = shared
     keys = list(target) if isinstance(target, dict) else range(len(target))
     action, key = rng.randrange(6), rng.choice(keys) if keys else None
     if key is None or action < 2:
-        target.append(value) if isinstance(target, list) else target.update({f"n{rng.randrange(50)}": value})
+        target.append(value) if isinstance(target, list) else target.update(
+            {f"n{rng.randrange(50)}": value}
+        )
     elif action == 2:
         target[key] = value
     elif action == 3:
@@ -102,7 +118,12 @@ def random_state(rng):
 @pytest.fixture
 def small_limits(monkeypatch):
     """Make small states use blocks, records and resumed hashes."""
-    for name, value in {"MIN_SIZE": 60, "BLOCK_SIZE": 250, "FIRST_ITEMS": 2, "MAX_FIELDS": 8}.items():
+    for name, value in {
+        "MIN_SIZE": 60,
+        "BLOCK_SIZE": 250,
+        "FIRST_ITEMS": 2,
+        "MAX_FIELDS": 8,
+    }.items():
         monkeypatch.setattr(_layout, name, value)
     monkeypatch.setattr(_delta, "MIN_SEARCHED", 40)
     monkeypatch.setattr(_save_cache, "MIN_RESUMED", 1)
@@ -118,7 +139,9 @@ def test_random_changes_give_the_same_results_as_without_a_cache(is_run):
         for number in range(50):
             for _ in range(rng.randrange(3)):
                 change(rng, state)
-            if rng.random() < 0.1 and (lists := [c for c in containers_of(state) if isinstance(c, list)]):
+            if rng.random() < 0.1 and (
+                lists := [c for c in containers_of(state) if isinstance(c, list)]
+            ):
                 (target := rng.choice(lists)).append(rng.choice([*INVALID, target]))
                 with pytest.raises(Invalid) as cached:
                     cache.encode(state)
@@ -140,18 +163,24 @@ def test_random_changes_give_the_same_results_as_without_a_cache(is_run):
                     change(rng, state)  # a change after the save must not reach the next step
                 state = cache.decode(data)
                 assert repr(state) == repr(json.loads(data)), f"seed {seed}"
-                assert len({id(c) for c in containers_of(state)}) == len(containers_of(state)), f"seed {seed}"
+                assert len({id(c) for c in containers_of(state)}) == len(containers_of(state)), (
+                    f"seed {seed}"
+                )
     assert deltas > 50, f"seed {seed}"
 
 
 def messages(count):
-    return [{"n": n, "text": random.Random(n).randbytes(500).hex(), "tags": [1]} for n in range(count)]
+    return [
+        {"n": n, "text": random.Random(n).randbytes(500).hex(), "tags": [1]} for n in range(count)
+    ]
 
 
 def test_a_save_encodes_and_sends_only_the_changes(hawser, agent, monkeypatch):
     state = {"step": 0, "agent": {"messages": messages(1000)}}
     history, encoded, dumps = state["agent"]["messages"], [], _state._dumps
-    monkeypatch.setattr(_state, "_dumps", lambda value: encoded.append(text := dumps(value)) or text)
+    monkeypatch.setattr(
+        _state, "_dumps", lambda value: encoded.append(text := dumps(value)) or text
+    )
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         mine = client.agent(agent.name)
         mine.save(state)
@@ -185,11 +214,18 @@ def test_a_run_parses_only_the_changes(hawser, agent, monkeypatch):
         state["messages"].append((state["step"],))
         state["step"] += 1
 
-    assert len(hawser.run(agent.name, step, start={"step": 0, "messages": messages(100)})["messages"]) == 106
+    assert (
+        len(hawser.run(agent.name, step, start={"step": 0, "messages": messages(100)})["messages"])
+        == 106
+    )
 
 
 def test_a_change_by_another_thread_during_encoding_does_not_outlast_that_save(monkeypatch):
-    cache, state, to_json = SaveCache(), [{"busy": False, "text": "x" * 5000}], _state.native_to_json
+    cache, state, to_json = (
+        SaveCache(),
+        [{"busy": False, "text": "x" * 5000}],
+        _state.native_to_json,
+    )
 
     def interrupted(value):
         state[0]["busy"] = True

@@ -32,7 +32,9 @@ HOUR = datetime.timedelta(hours=1)
 @contextlib.contextmanager
 def serving(hawser, prefix, step, **options):
     stop = threading.Event()
-    served = in_thread(lambda: hawser.serve(prefix, step, **{"start": [], "ttl": TTL, "stop": stop, **options}))
+    served = in_thread(
+        lambda: hawser.serve(prefix, step, **{"start": [], "ttl": TTL, "stop": stop, **options})
+    )
     try:
         yield stop
     finally:
@@ -55,7 +57,10 @@ def test_agents_handle_their_messages_in_order_and_are_released(hawser, agent):
     chats = [hawser.agent(f"{agent.name}/{n}") for n in range(5)]
     for chat in chats:
         chat.send(0, create=True)
-    with serving(hawser, agent.name + "/", collect, concurrency=2), serving(hawser, agent.name, collect):
+    with (
+        serving(hawser, agent.name + "/", collect, concurrency=2),
+        serving(hawser, agent.name, collect),
+    ):
         for n in range(1, 4):
             for chat in chats:
                 chat.send(n, create=True)
@@ -74,9 +79,13 @@ def test_a_step_can_drain_more_messages_than_a_save_consumes(hawser, agent):
         until(lambda: is_idle(agent, list(range(105))))
 
 
-def test_agents_whose_messages_do_not_fit_into_the_grant_are_claimed_once(hawser, agent, monkeypatch):
+def test_agents_whose_messages_do_not_fit_into_the_grant_are_claimed_once(
+    hawser, agent, monkeypatch
+):
     chats, grants, claim = [hawser.agent(f"{agent.name}/{n}") for n in range(12)], [], Claimer.claim
-    monkeypatch.setattr(Claimer, "claim", lambda *args: grants.extend(found := claim(*args)) or found)
+    monkeypatch.setattr(
+        Claimer, "claim", lambda *args: grants.extend(found := claim(*args)) or found
+    )
     for chat in chats:
         chat.save(["x" * 250_000], wake=(agent.name, HOUR))
         chat.send(1)
@@ -200,7 +209,10 @@ def test_a_step_creates_answers_and_finishes(hawser, agent):
 
 def test_run_starts_a_created_agent_and_never_rolls_back_to_its_empty_version(hawser, agent):
     agent.send("hello", create=True)
-    assert hawser.run(agent.name, lambda turn: collect(turn) or Done, start=["start"]) == ["start", "hello"]
+    assert hawser.run(agent.name, lambda turn: collect(turn) or Done, start=["start"]) == [
+        "start",
+        "hello",
+    ]
     with pytest.raises(hawserdb.Corrupt):
         hawser.run(agent.name, lambda _: Done, start=b"", check=lambda state: not state)
 
@@ -256,7 +268,9 @@ def test_async_steps_run_concurrently_and_a_hang_is_cancelled(hawser, agent):
             for each in agents:
                 await client.agent(each.name).send("hello", create=True)
             served = asyncio.create_task(client.serve(agent.name, step, start=[], stop=stop))
-            await asyncio.to_thread(until, lambda: all(is_idle(each, ["hello", "woke"]) for each in agents))
+            await asyncio.to_thread(
+                until, lambda: all(is_idle(each, ["hello", "woke"]) for each in agents)
+            )
             stop.set()
             await served
         assert cancelled
@@ -285,7 +299,13 @@ def test_cancelling_async_serve_releases_its_agents(hawser, agent):
 
 
 def test_bad_arguments_are_refused_at_once(hawser, agent):
-    for options in ({"concurrency": 0}, {"ttl": 0}, {"step_limit": 0}, {"grace": -1}, {"start": object()}):
+    for options in (
+        {"concurrency": 0},
+        {"ttl": 0},
+        {"step_limit": 0},
+        {"grace": -1},
+        {"start": object()},
+    ):
         with pytest.raises(Invalid):
             hawser.serve("chat", collect, **{"start": [], **options})
     for option in ("step_limit", "grace"):
@@ -303,7 +323,12 @@ def test_bad_arguments_are_refused_at_once(hawser, agent):
 
 def test_create_on_an_old_node_asks_for_an_upgrade(agent, monkeypatch):
     def like_an_old_node(*_, **__):
-        raise from_problem({"code": "invalid", "detail": 'POST "/v1/messages/chat/a": this route has no parameter "create"'})
+        raise from_problem(
+            {
+                "code": "invalid",
+                "detail": 'POST "/v1/messages/chat/a": this route has no parameter "create"',
+            }
+        )
 
     with monkeypatch.context() as patch:
         patch.setattr(agent._db, "call", like_an_old_node)
@@ -330,11 +355,17 @@ Hawser().serve("chat", step, start=[])
 
 def test_a_killed_worker_loses_and_repeats_no_message_on_a_folder(tmp_path):
     url = f"file:{tmp_path}/agents.hawser"
-    env = {**os.environ, "HAWSER_URL": url, "PYTHONPATH": str(pathlib.Path(hawserdb.__file__).absolute().parents[1])}
+    env = {
+        **os.environ,
+        "HAWSER_URL": url,
+        "PYTHONPATH": str(pathlib.Path(hawserdb.__file__).absolute().parents[1]),
+    }
     with Hawser(url, timeout=120) as db, contextlib.ExitStack() as stack:
 
         def worker(hangs_at):
-            process = subprocess.Popen([sys.executable, "-c", WORKER, str(hangs_at)], env=env, stdout=subprocess.PIPE)
+            process = subprocess.Popen(
+                [sys.executable, "-c", WORKER, str(hangs_at)], env=env, stdout=subprocess.PIPE
+            )
             stack.enter_context(process)
             stack.callback(process.kill)
             return process
@@ -343,7 +374,11 @@ def test_a_killed_worker_loses_and_repeats_no_message_on_a_folder(tmp_path):
         for n in range(5):
             for chat in chats:
                 chat.send(n, create=True)
-        stack.callback(os.kill, json.loads((tmp_path / "agents.hawser/address").read_text())["pid"], signal.SIGKILL)
+        stack.callback(
+            os.kill,
+            json.loads((tmp_path / "agents.hawser/address").read_text())["pid"],
+            signal.SIGKILL,
+        )
         first = worker(2)
         assert first.stdout.readline().startswith(b"hanging")
         second = worker(-1)

@@ -46,7 +46,14 @@ def task(title, owner=None, done=False):
 
 
 A, B, C, D = (task(title, f"owner of {title}") for title in "abcd")
-STORED = {"todo": [A, B], "past": [], "current": C, "named": {"x": D}, "count": 0, "note": {"big": 2**70, "text": "é\ud800"}}
+STORED = {
+    "todo": [A, B],
+    "past": [],
+    "current": C,
+    "named": {"x": D},
+    "count": 0,
+    "note": {"big": 2**70, "text": "é\ud800"},
+}
 
 
 def saved(kind, stored, change):
@@ -81,7 +88,10 @@ def finish(board):
         (lambda b: b.todo.pop(0), {"todo": [B]}),
         (lambda b: setattr(b, "todo", copy.deepcopy(b.todo[::-1])), {"todo": [B, A]}),
         (lambda b: b.named.clear(), {"named": {}}),
-        (lambda b: setattr(b, "named", {"y": b.named["x"], "x": Task("new")}), {"named": {"y": D, "x": task("new")}}),
+        (
+            lambda b: setattr(b, "named", {"y": b.named["x"], "x": Task("new")}),
+            {"named": {"y": D, "x": task("new")}},
+        ),
         (swap, {"current": D, "named": {"x": C}}),
         (finish, {"todo": [B], "past": [{**A, "done": True}]}),
     ],
@@ -99,7 +109,10 @@ def test_unknown_fields_follow_their_objects(change, changes):
     ],
 )
 def test_a_replaced_object_with_unknown_fields_is_not_saved(change, path):
-    with pytest.raises(HawserError, match=rf"cannot keep the field state\.{path}\.owner, .* remove the field with a migration"):
+    with pytest.raises(
+        HawserError,
+        match=rf"cannot keep the field state\.{path}\.owner, .* remove the field with a migration",
+    ):
         saved(Board, STORED, change)
 
 
@@ -114,7 +127,9 @@ def test_equal_objects_are_told_apart_by_identity_or_position():
 def test_fields_stay_with_the_items_of_a_list_that_decoding_sorts_and_trims():
     class Sorted(Board):
         def __init__(self, **fields):
-            super().__init__(**{**fields, "todo": sorted(fields["todo"], key=lambda task: task.title)[:2]})
+            super().__init__(
+                **{**fields, "todo": sorted(fields["todo"], key=lambda task: task.title)[:2]}
+            )
 
     assert saved(Sorted, {**STORED, "todo": [C, B, A]}, lambda _: None) == STORED
 
@@ -145,17 +160,31 @@ def test_a_former_name_that_a_model_reads_does_not_override_the_step():
     ("kind", "wrap", "pick"),
     [
         (dict[int, Task], lambda one: {"7": one}, lambda tasks: tasks[7]),
-        (dict[uuid.UUID, Task], lambda one: {str(uuid.UUID(int=7)): one}, lambda tasks: tasks[uuid.UUID(int=7)]),
-        (dict[enum.Enum("Day", {"MONDAY": "mon"}), Task], lambda one: {"mon": one}, lambda tasks: next(iter(tasks.values()))),
+        (
+            dict[uuid.UUID, Task],
+            lambda one: {str(uuid.UUID(int=7)): one},
+            lambda tasks: tasks[uuid.UUID(int=7)],
+        ),
+        (
+            dict[enum.Enum("Day", {"MONDAY": "mon"}), Task],
+            lambda one: {"mon": one},
+            lambda tasks: next(iter(tasks.values())),
+        ),
         (collections.deque[Task], lambda one: [B, one], lambda tasks: tasks[1]),
         (pydantic.RootModel[list[Task]], lambda one: [B, one], lambda tasks: tasks.root[1]),
-        (pydantic.RootModel[dict[str, Task]], lambda one: {"root": one, "b": B}, lambda tasks: tasks.root["root"]),
+        (
+            pydantic.RootModel[dict[str, Task]],
+            lambda one: {"root": one, "b": B},
+            lambda tasks: tasks.root["root"],
+        ),
     ],
 )
 @pytest.mark.parametrize("name", ["tasks", "allTasks"])
 def test_a_change_in_place_keeps_fields_in_the_containers_of_a_model(kind, wrap, pick, name):
     config = pydantic.ConfigDict(serialize_by_alias=name != "tasks")
-    model = pydantic.create_model("Model", __config__=config, tasks=(kind, pydantic.Field(alias=name)))
+    model = pydantic.create_model(
+        "Model", __config__=config, tasks=(kind, pydantic.Field(alias=name))
+    )
     found = saved(model, {name: wrap(A)}, lambda state: setattr(pick(state.tasks), "done", True))
     assert found == {name: wrap({**A, "done": True})}
 
@@ -164,7 +193,9 @@ def test_an_object_that_was_stored_under_an_alias_keeps_its_fields():
     class Plan(pydantic.BaseModel, populate_by_name=True):
         task: Task = pydantic.Field(alias="nextTask")
 
-    assert saved(Plan, {"nextTask": A}, lambda plan: setattr(plan.task, "done", True)) == {"task": {**A, "done": True}}
+    assert saved(Plan, {"nextTask": A}, lambda plan: setattr(plan.task, "done", True)) == {
+        "task": {**A, "done": True}
+    }
 
 
 def test_a_change_that_a_kept_alias_would_undo_is_not_saved():
@@ -209,7 +240,12 @@ def test_steps_saves_and_transactions_of_run_keep_unknown_fields(hawser, agent):
     hawser.transact({agent.name: None}, timeout=120)
     running.result(120)
     assert agent.load(version=3) == {**stored, "count": 1, "todo": [B, {**A, "done": True}]}
-    assert agent.load() == {**stored, "count": 3, "todo": [B, {**A, "done": True}], "current": {**C, "done": True}}
+    assert agent.load() == {
+        **stored,
+        "count": 3,
+        "todo": [B, {**A, "done": True}],
+        "current": {**C, "done": True},
+    }
 
 
 def test_serve_reports_an_ambiguous_step_and_a_migration_removes_the_field(hawser, agent, caplog):
@@ -225,5 +261,9 @@ def test_serve_reports_an_ambiguous_step_and_a_migration_removes_the_field(hawse
     with serving(hawser, agent.name, step, start=Board()):
         until(lambda: "cannot keep the field state.current.owner" in caplog.text)
     assert agent.show().head == 1
-    with serving(hawser, agent.name, step, start=Board(), schema="board/2", migrations={"": drop_owner}):
-        until(lambda: is_idle(agent, {**dataclasses.asdict(Board(current=Task("next"))), "note": 1}))
+    with serving(
+        hawser, agent.name, step, start=Board(), schema="board/2", migrations={"": drop_owner}
+    ):
+        until(
+            lambda: is_idle(agent, {**dataclasses.asdict(Board(current=Task("next"))), "note": 1})
+        )

@@ -96,7 +96,9 @@ def test_a_wake_time_that_never_advances_does_not_block_messages(hawser, agent):
         until(lambda: "hawser.finished" in agent.show().version.labels)
 
 
-def test_an_answer_that_arrived_in_time_wins_although_the_asker_was_paused(hawser, agent, monkeypatch):
+def test_an_answer_that_arrived_in_time_wins_although_the_asker_was_paused(
+    hawser, agent, monkeypatch
+):
     def answer(turn):
         turn.answer(turn.receive(), "yes")
         raise Done
@@ -132,11 +134,15 @@ def students(hawser, agent):
 
 
 @pytest.mark.parametrize("limit", [500, 2])
-def test_steps_that_wait_for_answers_leave_their_slots(hawser, agent, students, monkeypatch, caplog, limit):
+def test_steps_that_wait_for_answers_leave_their_slots(
+    hawser, agent, students, monkeypatch, caplog, limit
+):
     def step(turn):
         message = turn.receive()
         chain = message.json()
-        turn.state.append(turn.ask(f"{agent.name}/{chain[0]}", chain[1:]).json() if chain else "rope")
+        turn.state.append(
+            turn.ask(f"{agent.name}/{chain[0]}", chain[1:]).json() if chain else "rope"
+        )
         turn.answer(message, turn.state[-1])
 
     monkeypatch.setattr(_worker, "MAX_ASKING", limit)
@@ -156,9 +162,15 @@ def test_async_steps_that_wait_for_answers_leave_their_slots(hawser, agent, stud
 
     async def main():
         stop = asyncio.Event()
-        served = asyncio.create_task(AsyncHawser(hawser.url).serve(agent.name, step, start=[], concurrency=1, ttl=TTL, stop=stop))
+        served = asyncio.create_task(
+            AsyncHawser(hawser.url).serve(
+                agent.name, step, start=[], concurrency=1, ttl=TTL, stop=stop
+            )
+        )
         try:
-            await asyncio.wrap_future(in_thread(until, lambda: all(is_idle(student, ["rope"]) for student in students)))
+            await asyncio.wrap_future(
+                in_thread(until, lambda: all(is_idle(student, ["rope"]) for student in students))
+            )
         finally:
             stop.set()
             await served

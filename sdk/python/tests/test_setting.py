@@ -13,7 +13,9 @@ import pytest
 
 from hawserdb import Hawser, Invalid
 
-CASES = json.loads((Path(__file__).parents[3] / "internal/config/settingtest/cases.json").read_text())
+CASES = json.loads(
+    (Path(__file__).parents[3] / "internal/config/settingtest/cases.json").read_text()
+)
 ENCODINGS = [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
 TOKEN = CASES["tokens"][0]["want"]
 
@@ -28,7 +30,10 @@ def context(tmp_path, monkeypatch):
     file = tmp_path / "hawser/contexts.json"
 
     def write(encoding="utf-8", **settings):
-        file.write_text(json.dumps({"contexts": {"c": {"url": "a.test", **settings}}}, ensure_ascii=False), encoding)
+        file.write_text(
+            json.dumps({"contexts": {"c": {"url": "a.test", **settings}}}, ensure_ascii=False),
+            encoding,
+        )
         file.chmod(0o600)
 
     return write
@@ -48,7 +53,9 @@ def check_token(case, **options):
     if case.get("error"):
         assert_refused(**options)
     else:
-        assert Hawser(**options)._transport._credentials.headers() == {"Authorization": "Bearer " + case["want"]}
+        assert Hawser(**options)._transport._credentials.headers() == {
+            "Authorization": "Bearer " + case["want"]
+        }
 
 
 @pytest.mark.parametrize("case", CASES["tokens"], ids=lambda case: case["name"])
@@ -74,7 +81,9 @@ def test_addresses(case, monkeypatch, context):
         if case.get("error"):
             assert_refused(**options)
         else:
-            assert Hawser(**options)._transport.settings()["urls"] == ",".join("http://" + address for address in case["want"])
+            assert Hawser(**options)._transport.settings()["urls"] == ",".join(
+                "http://" + address for address in case["want"]
+            )
 
     context(url=case["text"])
     check(url=case["text"])
@@ -92,7 +101,13 @@ def test_the_error_names_a_bearer_prefix(prefix):
 
 def test_other_errors_quote_no_secret(tmp_path, context):
     assert_refused(token_file=TOKEN)
-    for data in (b"", b"# only a comment\n", TOKEN.encode() + b"\xe9", TOKEN.encode("utf-16")[:-1], TOKEN.encode() * 1000):
+    for data in (
+        b"",
+        b"# only a comment\n",
+        TOKEN.encode() + b"\xe9",
+        TOKEN.encode("utf-16")[:-1],
+        TOKEN.encode() * 1000,
+    ):
         (tmp_path / "token").write_bytes(data)
         assert_refused(token_file=str(tmp_path / "token"))
     context("cp1252", url="http://zo\xeb:SECRET@a.test")

@@ -12,7 +12,18 @@ from typing import cast
 import pytest
 from relay import Relay, impatient
 
-from hawserdb import Agent, Conflict, Done, Hawser, HawserError, NotFound, OutcomeUnknown, Turn, Unavailable, testing
+from hawserdb import (
+    Agent,
+    Conflict,
+    Done,
+    Hawser,
+    HawserError,
+    NotFound,
+    OutcomeUnknown,
+    Turn,
+    Unavailable,
+    testing,
+)
 from hawserdb._codec import delta as _delta
 from hawserdb._store.several import load_all
 
@@ -74,7 +85,11 @@ def test_messages_belong_to_saves(hawser: testing.Server, agent: Agent) -> None:
     poet.send(b"\xff")
     message = poet.receive()
     assert message is not None
-    assert (message.json(), message.labels, message.sender) == ({"topic": "🪢"}, {"kind": "task"}, None)
+    assert (message.json(), message.labels, message.sender) == (
+        {"topic": "🪢"},
+        {"kind": "task"},
+        None,
+    )
     last = poet.receive()
     assert last is not None
     assert last.payload == b"\xff"
@@ -143,7 +158,9 @@ def test_a_refused_message_does_not_hold_up_the_next(hawser: testing.Server, age
         with pytest.raises(NotFound):
             client.agent(agent.name + "/nobody").send("lost")
         client.agent(agent.name).send("kept")
-    client._sender._session = "ab" * 16  # unknown to the cluster, like a session that has been idle for a day
+    client._sender._session = (
+        "ab" * 16
+    )  # unknown to the cluster, like a session that has been idle for a day
     client.agent(agent.name).send("later")
     assert [message.json() for message in agent._inbox(0, 0)] == ["kept", "kept", "later"]
 
@@ -163,10 +180,18 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
     sha256 = hashlib.sha256(b"1").hexdigest()
 
     def part(agent: str, **more: object) -> bytes:
-        return json.dumps({"agent": agent, "version": 1, "size": 1, "sha256": sha256, **more}).encode() + b"\n"
+        return (
+            json.dumps({"agent": agent, "version": 1, "size": 1, "sha256": sha256, **more}).encode()
+            + b"\n"
+        )
 
-    stopping = part("b", problem={"code": "unavailable", "retry": "backoff", "detail": "this node is stopping"})
-    answers, asked = [part("a") + b"1" + stopping + stopping, part("b") + b"1" + part("c") + b"1"], []
+    stopping = part(
+        "b", problem={"code": "unavailable", "retry": "backoff", "detail": "this node is stopping"}
+    )
+    answers, asked = (
+        [part("a") + b"1" + stopping + stopping, part("b") + b"1" + part("c") + b"1"],
+        [],
+    )
 
     def call(*_: object, body: bytes, **__: object) -> SimpleNamespace:
         asked.append([of["agent"] for of in json.loads(body)["get"]])
@@ -185,9 +210,18 @@ def test_a_response_that_ends_early_omits_no_state() -> None:
     def load(length: int) -> list[str]:
         def call(*_: object, body: bytes, **__: object) -> SimpleNamespace:
             asked = [of["agent"] for of in json.loads(body)["get"]]
-            return SimpleNamespace(body=b"".join(parts[agent] for agent in asked)[: length if asked[0] == "a" else None])
+            return SimpleNamespace(
+                body=b"".join(parts[agent] for agent in asked)[
+                    : length if asked[0] == "a" else None
+                ]
+            )
 
-        return [agent for agent, _, _ in load_all(cast("Hawser", SimpleNamespace(call=call)), [(agent, 1) for agent in parts])]
+        return [
+            agent
+            for agent, _, _ in load_all(
+                cast("Hawser", SimpleNamespace(call=call)), [(agent, 1) for agent in parts]
+            )
+        ]
 
     for length in range(len(parts["a"])):
         with pytest.raises(Unavailable, match="ended before"):
@@ -205,7 +239,11 @@ def test_loads_a_history_by_differences(agent: Agent, monkeypatch: pytest.Monkey
         agent.save(states[number])
     agent.remove(3, *range(20, 40), 78)
     every = [(agent.name, number) for number in range(1, 81)]
-    left = [(agent.name, number, states[number]) for _, number in every if number != 3 and number != 78 and not 20 <= number < 40]
+    left = [
+        (agent.name, number, states[number])
+        for _, number in every
+        if number != 3 and number != 78 and not 20 <= number < 40
+    ]
     apply, applied = _delta.apply, []
 
     def counted(base: bytes, delta: bytes) -> bytes:

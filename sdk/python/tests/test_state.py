@@ -99,7 +99,15 @@ def test_refuses_a_state_that_contains_itself() -> None:
 
 def test_dataclasses_come_back_by_their_hints() -> None:
     now = datetime.datetime(2026, 12, 20, 11, 0, tzinfo=datetime.timezone.utc)
-    state = Research(["a"], {"x": Note("n", now), "y": Note("m")}, (1, 2.5), Kind.ROPE, now.date(), uuid.UUID(int=7), "text")
+    state = Research(
+        ["a"],
+        {"x": Note("n", now), "y": Note("m")},
+        (1, 2.5),
+        Kind.ROPE,
+        now.date(),
+        uuid.UUID(int=7),
+        "text",
+    )
     assert decode(*encode(state), Research) == state
     data, kind = encode({"todo": []})
     with pytest.raises(Invalid, match="not a valid Research"):
@@ -124,5 +132,8 @@ def test_says_that_a_coroutine_was_not_awaited() -> None:
     async def search() -> None: ...
 
     forgotten = search()
-    with contextlib.closing(forgotten), pytest.raises(Invalid, match="coroutine is not JSON serializable; await it"):
+    with (
+        contextlib.closing(forgotten),
+        pytest.raises(Invalid, match="coroutine is not JSON serializable; await it"),
+    ):
         encode({"found": forgotten})

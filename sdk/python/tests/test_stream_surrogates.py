@@ -41,7 +41,15 @@ def test_a_turn_joins_a_pair_across_a_save_and_another_value(hawser, agent):
 
     hawser.run(agent.name, step, start={})
     events = trace(read(agent))
-    assert events[events.index("<reset>") + 1 :] == ["a", 1, "<commit>", WHOLE, LOST, "<commit>", "<end>"]
+    assert events[events.index("<reset>") + 1 :] == [
+        "a",
+        1,
+        "<commit>",
+        WHOLE,
+        LOST,
+        "<commit>",
+        "<end>",
+    ]
 
 
 def test_an_effect_has_its_own_pairs(hawser, agent):

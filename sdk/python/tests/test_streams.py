@@ -17,7 +17,17 @@ from runs import advance
 from streamed import fill_streams, read, shown, trace
 from wait import until
 
-from hawserdb import AsyncHawser, Done, Hawser, HawserError, Invalid, OwnershipLost, TooLarge, durable, testing
+from hawserdb import (
+    AsyncHawser,
+    Done,
+    Hawser,
+    HawserError,
+    Invalid,
+    OwnershipLost,
+    TooLarge,
+    durable,
+    testing,
+)
 from hawserdb._store.stream_writer import Output, StreamWriter
 from hawserdb._tasks.waits import block
 
@@ -53,7 +63,17 @@ def test_a_save_commits_a_turn_and_a_failure_resets_it(hawser, agent):
 
     hawser.run(agent.name, step, start={})
     events, text = read(agent), "a\n\ndata: \r\u2028🪢"
-    assert trace(events) == [text, "<commit>", {"attempt": 1}, "<reset>", text, "<commit>", {"attempt": 2}, "<commit>", "<end>"]
+    assert trace(events) == [
+        text,
+        "<commit>",
+        {"attempt": 1},
+        "<reset>",
+        text,
+        "<commit>",
+        {"attempt": 2},
+        "<commit>",
+        "<end>",
+    ]
     assert [event.version for event in events if event.type == "commit"] == [1, 2, 3]
     assert events[-1].reason == "finished"
     for i, event in enumerate(events, 1):
@@ -79,11 +99,23 @@ def test_the_chunks_of_a_recorded_effect_survive_a_repeated_turn(hawser, agent):
 
     asyncio.run(AsyncHawser(hawser.url).run(agent.name, step, start={}))
     assert calls == ["answer", "answer", "turn", "turn"]
-    assert trace(read(agent)) == ["answer 1", "<reset>", "answer 2", "<commit>", "!", "<reset>", "!", "<commit>", "<end>"]
+    assert trace(read(agent)) == [
+        "answer 1",
+        "<reset>",
+        "answer 2",
+        "<commit>",
+        "!",
+        "<reset>",
+        "!",
+        "<commit>",
+        "<end>",
+    ]
 
 
 @pytest.mark.parametrize("before", ["", "a"])
-def test_a_value_that_is_streamed_during_a_save_belongs_to_the_next_commit(hawser, agent, monkeypatch, before):
+def test_a_value_that_is_streamed_during_a_save_belongs_to_the_next_commit(
+    hawser, agent, monkeypatch, before
+):
     def step(turn):
         save = turn.agent._save_encoded
 
@@ -101,7 +133,12 @@ def test_a_value_that_is_streamed_during_a_save_belongs_to_the_next_commit(hawse
         return Done
 
     hawser.run(agent.name, step, start={})
-    assert trace(read(agent)) == ([before, "<commit>"] if before else []) + ["b", "c", "<commit>", "<end>"]
+    assert trace(read(agent)) == ([before, "<commit>"] if before else []) + [
+        "b",
+        "c",
+        "<commit>",
+        "<end>",
+    ]
 
 
 def test_an_agent_that_runs_inside_an_effect_has_its_own_chunks(hawser, agent):
@@ -135,7 +172,10 @@ def test_a_finished_agent_streams_when_it_runs_again(hawser, agent):
 
 
 def test_a_writer_warns_once_while_the_cluster_cannot_append(hawser, agent, monkeypatch, caplog):
-    request, failures = Hawser._request, [HawserError("this needs feature level 4", code="unavailable", retry="backoff")] * 2
+    request, failures = (
+        Hawser._request,
+        [HawserError("this needs feature level 4", code="unavailable", retry="backoff")] * 2,
+    )
 
     async def fail_twice(self, method, path, **options):
         if path.startswith("streams/") and failures:
@@ -300,8 +340,14 @@ def test_writer_and_reader_survive_the_leader():
             run.step("numbers", numbers)
 
         members = cluster._transport.call("GET", "cluster").json()["members"]
-        urls = [cluster.url.split(",")[int(m["name"][1:]) - 1] for m in sorted(members, key=lambda m: not m["leader"])]
-        with Hawser(",".join(urls), timeout=120) as other, other.agent("runs/count").follow_stream() as reader:
+        urls = [
+            cluster.url.split(",")[int(m["name"][1:]) - 1]
+            for m in sorted(members, key=lambda m: not m["leader"])
+        ]
+        with (
+            Hawser(",".join(urls), timeout=120) as other,
+            other.agent("runs/count").follow_stream() as reader,
+        ):
             events = []
             count.run("count", hawser=db)
             events += reader
@@ -344,7 +390,10 @@ def test_parallel_steps_are_reset_separately(db):
                 failed.append(text)
                 raise ConnectionError
 
-        await asyncio.gather(*(run.step(text, write, text, pause=0) for text in "ab"), run.step("c", run.sync.stream, "c"))
+        await asyncio.gather(
+            *(run.step(text, write, text, pause=0) for text in "ab"),
+            run.step("c", run.sync.stream, "c"),
+        )
 
     both.run("both")
     events = read(db.agent("runs/both"))
@@ -399,10 +448,18 @@ crash.run("crash")
 @pytest.mark.parametrize("start", ["saved", "unsaved"])
 def test_a_crashed_step_is_reset(db, monkeypatch, start, text):
     monkeypatch.setenv("START", start)
-    assert subprocess.run([sys.executable, "-c", CRASH, "crash"], timeout=120, check=False).returncode == 3
+    assert (
+        subprocess.run([sys.executable, "-c", CRASH, "crash"], timeout=120, check=False).returncode
+        == 3
+    )
     assert bool(db.agent("runs/crash").load()["steps"]) == (start == "saved")
     subprocess.run([sys.executable, "-c", CRASH, text], timeout=120, check=True)
-    assert trace(read(db.agent("runs/crash"))) == ["lost", "<reset>", *filter(None, [text]), "<end>"]
+    assert trace(read(db.agent("runs/crash"))) == [
+        "lost",
+        "<reset>",
+        *filter(None, [text]),
+        "<end>",
+    ]
 
 
 def test_a_retried_run_replaces_what_it_streamed_after_the_error(db):

@@ -61,7 +61,11 @@ def test_the_async_client_saves_and_finds_tags(db):
 )
 def test_invalid_tags_are_refused(db, tags, error, text):
     a = db.agent("a")
-    for call in (lambda: a.save(1, tags=tags), lambda: db.save_all({a: 1}, tags={a: tags}), lambda: [*db.agents(tags=tags)]):
+    for call in (
+        lambda: a.save(1, tags=tags),
+        lambda: db.save_all({a: 1}, tags={a: tags}),
+        lambda: [*db.agents(tags=tags)],
+    ):
         with pytest.raises(error, match=text):
             call()
 
@@ -90,7 +94,11 @@ def test_children_inherit_the_tags_of_a_run(db, in_worker):
         assert tagged.run("a", 2) == "done"
     nested.run("untagged", 0)
     assert [*durable.list(tags=[TEXT])] == []
-    assert [run.tags for run in durable.list(tags=[TEXT], ended=True)] == [(TEXT, "below=1", "below=2"), (TEXT, "below=2"), (TEXT,)]
+    assert [run.tags for run in durable.list(tags=[TEXT], ended=True)] == [
+        (TEXT, "below=1", "below=2"),
+        (TEXT, "below=2"),
+        (TEXT,),
+    ]
 
 
 def test_a_child_with_too_many_tags_fails_its_parent(db):

@@ -13,9 +13,14 @@ from hawserdb._base.errors import Invalid
 from hawserdb.durable.__main__ import main, write
 
 
-@pytest.mark.parametrize(("is_terminal", "want"), [(True, "Jörg\t\\x1b[2J\\u202e\n"), (False, "Jörg\t\x1b[2J\u202e\n")])
+@pytest.mark.parametrize(
+    ("is_terminal", "want"), [(True, "Jörg\t\\x1b[2J\\u202e\n"), (False, "Jörg\t\x1b[2J\u202e\n")]
+)
 def test_a_terminal_gets_escapes(
-    is_terminal: bool, want: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    is_terminal: bool,
+    want: str,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A terminal gets control characters as escapes, and a pipe gets the exact text."""
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)

@@ -37,7 +37,9 @@ def node(*, takes: float, moves: bool) -> Iterator[tuple[str, list[str]]]:
                 requests.append(self.headers["Progress-Id"])
                 over.wait(takes)
                 self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            body = json.dumps({"still_ms": 0 if moves and self.path.rpartition("/")[2] in requests else 3_600_000}).encode()
+            body = json.dumps(
+                {"still_ms": 0 if moves and self.path.rpartition("/")[2] in requests else 3_600_000}
+            ).encode()
             with contextlib.suppress(OSError):
                 self.send_response(200)
                 self.send_header("Content-Type", "application/json")
@@ -58,14 +60,20 @@ def node(*, takes: float, moves: bool) -> Iterator[tuple[str, list[str]]]:
             server.shutdown()
 
 
-@pytest.mark.parametrize(("method", "body"), [("PUT", bytes(100_000)), ("GET", None)], ids=["save", "load"])
+@pytest.mark.parametrize(
+    ("method", "body"), [("PUT", bytes(100_000)), ("GET", None)], ids=["save", "load"]
+)
 def test_waits_while_the_node_says_that_the_request_moves(method: str, body: bytes | None) -> None:
     with node(takes=1.5 * TIMEOUT, moves=True) as (url, requests):
         assert Hawser(url, timeout=TIMEOUT).call(method, "state/a", body=body).status == 200
         assert len(requests) == 1
 
 
-@pytest.mark.parametrize(("moves", "more"), [(False, {}), (True, {"timeout": 0.5})], ids=["stands still", "has a deadline"])
+@pytest.mark.parametrize(
+    ("moves", "more"),
+    [(False, {}), (True, {"timeout": 0.5})],
+    ids=["stands still", "has a deadline"],
+)
 def test_gives_up(moves: bool, more: dict[str, float]) -> None:
     began = time.monotonic()
     with node(takes=120, moves=moves) as (url, _), pytest.raises(HawserError, match="timed out"):
@@ -73,7 +81,9 @@ def test_gives_up(moves: bool, more: dict[str, float]) -> None:
     assert time.monotonic() - began < 60
 
 
-def test_loads_through_a_proxy_that_makes_tags_weak(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_loads_through_a_proxy_that_makes_tags_weak(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     agent, call = hawser.agent("weak"), Hawser.call
     agent.save("state")
 

@@ -65,17 +65,66 @@ class Link(pydantic.BaseModel):
 Point = collections.namedtuple("Point", "x y")
 LINE = Line(decimal.Decimal("1.10"), (Size.BIG,))
 VALUES = [
-    *(decimal.Decimal("1.10"), uuid.UUID(int=7), b"\xff", bytearray(b"a"), 1j, float("nan"), float("-inf"), "half \ud83d"),
-    *(datetime.date(2026, 1, 2), datetime.time(1, 2), datetime.timedelta(-1, 2, 3), datetime.datetime(2026, 1, 2, 3, 4, 5, 6)),
+    *(
+        decimal.Decimal("1.10"),
+        uuid.UUID(int=7),
+        b"\xff",
+        bytearray(b"a"),
+        1j,
+        float("nan"),
+        float("-inf"),
+        "half \ud83d",
+    ),
+    *(
+        datetime.date(2026, 1, 2),
+        datetime.time(1, 2),
+        datetime.timedelta(-1, 2, 3),
+        datetime.datetime(2026, 1, 2, 3, 4, 5, 6),
+    ),
     datetime.datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")),
-    *(pathlib.Path("a/b"), pathlib.PureWindowsPath("c:/a"), {(1, 2)}, frozenset({LINE}), {1: "a", "\ud83d": {(2,): None}}),
-    *(Size.BIG, Right.READ | Right.WRITE, {Size.BIG: 1}, LINE, Point(1, (2,)), {"result_types": [[[], "decimal"]]}),
-    *(Invoice(Total="9.90", anything=[LINE], more={1}), Link(url="https://example.com/a"), pydantic.RootModel[list[int]]([1])),
-    *(numpy.float32(0.1), numpy.float64("nan"), numpy.uint8(7), numpy.bool_(True), numpy.datetime64("2026-01-02T03", "ns")),
+    *(
+        pathlib.Path("a/b"),
+        pathlib.PureWindowsPath("c:/a"),
+        {(1, 2)},
+        frozenset({LINE}),
+        {1: "a", "\ud83d": {(2,): None}},
+    ),
+    *(
+        Size.BIG,
+        Right.READ | Right.WRITE,
+        {Size.BIG: 1},
+        LINE,
+        Point(1, (2,)),
+        {"result_types": [[[], "decimal"]]},
+    ),
+    *(
+        Invoice(Total="9.90", anything=[LINE], more={1}),
+        Link(url="https://example.com/a"),
+        pydantic.RootModel[list[int]]([1]),
+    ),
+    *(
+        numpy.float32(0.1),
+        numpy.float64("nan"),
+        numpy.uint8(7),
+        numpy.bool_(True),
+        numpy.datetime64("2026-01-02T03", "ns"),
+    ),
     numpy.array([[1, 2]], "int16"),
-    *(Mark.NONE, Renamed(key=1, id=2), fractions.Fraction(1, 3), range(1, 9, 2), collections.deque([b"a"], 3)),
-    *(collections.Counter("aab"), collections.OrderedDict(a=1), collections.defaultdict(list, a=[1])),
-    datetime.datetime(2026, 3, 29, 2, 30, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")),  # an hour that the clocks skip
+    *(
+        Mark.NONE,
+        Renamed(key=1, id=2),
+        fractions.Fraction(1, 3),
+        range(1, 9, 2),
+        collections.deque([b"a"], 3),
+    ),
+    *(
+        collections.Counter("aab"),
+        collections.OrderedDict(a=1),
+        collections.defaultdict(list, a=[1]),
+    ),
+    datetime.datetime(
+        2026, 3, 29, 2, 30, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")
+    ),  # an hour that the clocks skip
 ]
 
 
@@ -159,7 +208,9 @@ def test_an_error_comes_back(error: BaseException, attributes: list[str]) -> Non
     back = unpack_error(stored(pack_error(error)))
     assert isinstance(back, type(error))
     assert (type(back).__name__, str(back)) == (type(error).__name__, str(error))
-    assert [getattr(back, name) for name in attributes] == [getattr(error, name) for name in attributes]
+    assert [getattr(back, name) for name in attributes] == [
+        getattr(error, name) for name in attributes
+    ]
 
 
 def test_an_error_of_http_keeps_its_status() -> None:
@@ -183,7 +234,11 @@ def test_errors_within_an_error_come_back() -> None:
     error.__cause__.__cause__ = error
     kept = stored(pack_error(error))
     back: Any = unpack_error(kept)
-    assert (type(back.reason), back.reason.errno, type(back.__cause__)) == (ConnectionRefusedError, 111, KeyError)
+    assert (type(back.reason), back.reason.errno, type(back.__cause__)) == (
+        ConnectionRefusedError,
+        111,
+        KeyError,
+    )
     assert "hunter22" not in json.dumps(kept)
 
 
@@ -217,7 +272,9 @@ def test_secrets_are_not_recorded(text: str, monkeypatch: pytest.MonkeyPatch) ->
     error = ValueError(text, [text.encode()], ["--token", "hunter22"])
     vars(error).update(token="hunter22", headers={"Cookie": "hunter22"})
     kept = pack_error(error)
-    assert "hunter22" not in json.dumps(kept) + repr(vars(unpack_error(kept))) + repr(unpack_error(kept).args)
+    assert "hunter22" not in json.dumps(kept) + repr(vars(unpack_error(kept))) + repr(
+        unpack_error(kept).args
+    )
 
 
 def test_other_text_stays() -> None:

@@ -36,14 +36,18 @@ def deploy(tmp_path, monkeypatch):
             file.unlink()
             for value in list(vars(sys.modules.pop(file.stem, gc)).values()):
                 if isinstance(value, type) and value.__module__ == file.stem:
-                    value.__qualname__ = "Unloaded"  # caches keep the class alive, unlike the end of a process
+                    value.__qualname__ = (
+                        "Unloaded"  # caches keep the class alive, unlike the end of a process
+                    )
 
     def load(**modules):
         unload()
         for name, source in modules.items():
             (tmp_path / f"{name}.py").write_text(IMPORTS + source)
         importlib.invalidate_caches()
-        return next(iter([importlib.import_module(name) for name in modules if not name.endswith("_lazy")]))
+        return next(
+            iter([importlib.import_module(name) for name in modules if not name.endswith("_lazy")])
+        )
 
     yield load
     unload()
@@ -52,7 +56,10 @@ def deploy(tmp_path, monkeypatch):
 # The source of a class, and the arguments of an instance.
 CLASSES = [
     ("@dataclass\nclass Receipt:\n number: int", {"number": 1}),
-    ("@dataclass\nclass Receipt:\n number: int\n def __post_init__(self): self.text = 'a'", {"number": 1}),
+    (
+        "@dataclass\nclass Receipt:\n number: int\n def __post_init__(self): self.text = 'a'",
+        {"number": 1},
+    ),
     ("class Receipt(pydantic.BaseModel):\n number: int", {"number": 1}),
     ("class Receipt(pydantic.BaseModel):\n url: pydantic.HttpUrl", {"url": "https://example.com/"}),
     ("class Receipt(typing.NamedTuple):\n number: int", {"number": 1}),
@@ -64,7 +71,9 @@ CLASSES = [
 @pytest.mark.parametrize("old_module", ["from billing import Receipt", "", None])
 @pytest.mark.parametrize(("source", "arguments"), CLASSES)
 def test_a_moved_class_is_found(deploy, source, arguments, old_module, options):
-    kept = stored(Values(**options).pack("result", [deploy(shop=source).Receipt(**arguments)], "it"))
+    kept = stored(
+        Values(**options).pack("result", [deploy(shop=source).Receipt(**arguments)], "it")
+    )
     billing = deploy(billing=source, **({} if old_module is None else {"shop": old_module}))
     Values().check_restorable("result", kept)
     [back] = Values().unpack("result", kept)
@@ -85,7 +94,11 @@ def test_a_moved_class_is_never_guessed(deploy, source, arguments):
     assert "shop_lazy" not in sys.modules
 
     kept["result_types"][-1][2] = "shop:Receipt"
-    billing = deploy(billing=source.replace("Receipt", "Bill"), shipping=source, shop="from billing import Bill as Receipt")
+    billing = deploy(
+        billing=source.replace("Receipt", "Bill"),
+        shipping=source,
+        shop="from billing import Bill as Receipt",
+    )
     assert type(Values().unpack("result", kept)) is billing.Bill
 
     billing = deploy(billing=source, shipping="@dataclass\nclass Receipt:\n parcel: str = ''")
@@ -94,7 +107,9 @@ def test_a_moved_class_is_never_guessed(deploy, source, arguments):
 
 def test_a_moved_subclass_is_found(deploy):
     source = "class Receipt(dict): pass"
-    kept = stored(Values(keep_subclasses=True).pack("result", deploy(shop=source).Receipt(a=1), "it"))
+    kept = stored(
+        Values(keep_subclasses=True).pack("result", deploy(shop=source).Receipt(a=1), "it")
+    )
     billing = deploy(billing=source)
     assert type(Values().unpack("result", kept)) is billing.Receipt
 
@@ -102,7 +117,11 @@ def test_a_moved_subclass_is_found(deploy):
 def test_a_moved_error_is_found(deploy, caplog):
     source = "class ShopError(Exception): pass\nclass Declined(ShopError): pass"
     kept = stored(pack_error(deploy(shop=source).Declined("no")))
-    for others in ({}, {"shop": "from billing import *", "bank": source}, {"bank": "class Declined(KeyError): pass"}):
+    for others in (
+        {},
+        {"shop": "from billing import *", "bank": source},
+        {"bank": "class Declined(KeyError): pass"},
+    ):
         billing = deploy(billing=source, **others)
         assert type(unpack_error(kept)) is billing.Declined
     billing = deploy(billing=source, bank=source)
@@ -119,22 +138,34 @@ HEADS = [
 
 
 def order(head, *fields):
-    return "\n ".join([head, "number: int", *fields]) + "\n@dataclass\nclass Cart:\n orders: typing.Any\n note: str = 'ü'"
+    return (
+        "\n ".join([head, "number: int", *fields])
+        + "\n@dataclass\nclass Cart:\n orders: typing.Any\n note: str = 'ü'"
+    )
 
 
 def arguments(shop, *, as_json=False, **more):
     first, second = shop.Order(number=1, **more), shop.Order(number=10)
-    return [first, "text", {"a": [shop.Cart([second])]}, *([] if as_json else [{first, second}, {1: second}, object()])]
+    return [
+        first,
+        "text",
+        {"a": [shop.Cart([second])]},
+        *([] if as_json else [{first, second}, {1: second}, object()]),
+    ]
 
 
 @pytest.mark.parametrize("options", [*FORMATS, {"as_json": True}])
 @pytest.mark.parametrize("head", HEADS)
 def test_only_new_fields_with_defaults_match(deploy, head, options):
     as_json = "as_json" in options
-    digest = Values(**options).digest(arguments(deploy(shop=order(head, "a: int = 1", "b: int = 2")), as_json=as_json))
+    digest = Values(**options).digest(
+        arguments(deploy(shop=order(head, "a: int = 1", "b: int = 2")), as_json=as_json)
+    )
 
     def matches(*fields, **more):
-        return Values(**options).matches(arguments(deploy(shop=order(head, *fields)), as_json=as_json, **more), digest)
+        return Values(**options).matches(
+            arguments(deploy(shop=order(head, *fields)), as_json=as_json, **more), digest
+        )
 
     assert matches("a: int = 1", "b: int = 2", "z: typing.Optional[str] = None")
     assert matches("x: int = 0", "a: int = 1", "y: tuple = (1,)", "b: int = 2", "z: str = ''")
@@ -146,10 +177,16 @@ def test_only_new_fields_with_defaults_match(deploy, head, options):
 
 @pytest.mark.parametrize("options", FORMATS)
 @pytest.mark.parametrize("factory", ["list", "uuid.uuid4", "lambda: Cart([])"])
-@pytest.mark.parametrize(("head", "field"), [(HEADS[0], "field"), (HEADS[1], "pydantic.Field"), (HEADS[2], "pydantic.Field")])
+@pytest.mark.parametrize(
+    ("head", "field"),
+    [(HEADS[0], "field"), (HEADS[1], "pydantic.Field"), (HEADS[2], "pydantic.Field")],
+)
 def test_a_new_field_may_have_a_factory(deploy, head, field, factory, options):
     old = deploy(shop=order(head)).Order(number=1)
-    digest, kept = Values(**options).digest([old]), stored(Values(**options).pack("result", old, "it"))
+    digest, kept = (
+        Values(**options).digest([old]),
+        stored(Values(**options).pack("result", old, "it")),
+    )
     shop = deploy(shop=order(head, f"extra: typing.Any = {field}(default_factory={factory})"))
     back = Values().unpack("result", kept)
     assert isinstance(back.extra, (list, uuid.UUID, shop.Cart))
@@ -172,7 +209,9 @@ def test_a_model_that_writes_itself_may_gain_fields(deploy):
 
 def test_the_search_is_bounded(deploy, monkeypatch):
     fields = [f"f{n}: int = 0" for n in range(60)]
-    digest = Values().digest([deploy(shop=order(HEADS[0], *fields[:20], *fields[21:40], *fields[41:])).Order(1)])
+    digest = Values().digest(
+        [deploy(shop=order(HEADS[0], *fields[:20], *fields[21:40], *fields[41:])).Order(1)]
+    )
     shop = deploy(shop=order(HEADS[0], *fields))
     assert Values().matches([shop.Order(1)], digest)
     attempts = []
@@ -201,6 +240,8 @@ def test_a_class_may_gain_fields_but_an_old_class_is_detected(deploy, head, opti
 
 
 def test_a_named_tuple_may_gain_a_field_in_the_middle(deploy):
-    kept = Values(keep_subclasses=True).pack("result", deploy(shop=order(HEADS[3], "b: int = 2")).Order(1, 7), "it")
+    kept = Values(keep_subclasses=True).pack(
+        "result", deploy(shop=order(HEADS[3], "b: int = 2")).Order(1, 7), "it"
+    )
     deploy(shop=order(HEADS[3], "a: int = 0", "b: int = 2"))
     assert Values().unpack("result", kept) == (1, 0, 7)

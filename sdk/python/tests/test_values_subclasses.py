@@ -88,9 +88,16 @@ def test_a_subclass_keeps_its_class_and_attributes(base, args):
     assert pack(value)["result_types"][:-1] == released.get("result_types", [])
 
     stand_in = restore_without_class(value)
-    for each in (stand_in, copy.deepcopy(stand_in), pickle.loads(pickle.dumps(stand_in)), restore(stand_in)):
+    for each in (
+        stand_in,
+        copy.deepcopy(stand_in),
+        pickle.loads(pickle.dumps(stand_in)),
+        restore(stand_in),
+    ):
         assert (isinstance(each, base), each, each.unit) == (True, value, 2)
-    with pytest.raises(Invalid, match="'describe' is not available: class gone:Missing cannot be restored"):
+    with pytest.raises(
+        Invalid, match="'describe' is not available: class gone:Missing cannot be restored"
+    ):
         stand_in.describe()
     digest = Values(keep_subclasses=True).digest
     assert digest([value]) == digest([back]) == digest([stand_in]) != digest([cls(*args)])
@@ -108,7 +115,12 @@ class ApiObject(dict):
 
     def __init__(self, **items):
         super().__init__(items)
-        vars(self).update(api_key="hunter22", _options={"access_token": "hunter22"}, _lock=threading.Lock(), next_page_token="2")
+        vars(self).update(
+            api_key="hunter22",
+            _options={"access_token": "hunter22"},
+            _lock=threading.Lock(),
+            next_page_token="2",
+        )
 
     def __getattr__(self, name):
         return self[name]
@@ -214,7 +226,13 @@ class Locked(Mapping):
 
 def test_a_mapping_that_cannot_be_rebuilt_still_reads_as_a_dict():
     back = restore(Locked({"etag": "7"}))
-    assert (back, back["ETag"], back.get("ETAG"), "eTag" in back, back.get("other")) == ({"etag": "7"}, "7", "7", True, None)
+    assert (back, back["ETag"], back.get("ETAG"), "eTag" in back, back.get("other")) == (
+        {"etag": "7"},
+        "7",
+        "7",
+        True,
+        None,
+    )
 
 
 @dataclasses.dataclass
@@ -222,7 +240,9 @@ class Total:
     amount: int = 0
 
 
-@pytest.mark.parametrize("factory", [collections.Counter, collections.deque, decimal.Decimal, bool, Total, None])
+@pytest.mark.parametrize(
+    "factory", [collections.Counter, collections.deque, decimal.Decimal, bool, Total, None]
+)
 def test_a_defaultdict_keeps_a_class_as_its_factory(factory):
     back = restore(collections.defaultdict(factory, a=1))
     assert (type(back), back, back.default_factory) == (collections.defaultdict, {"a": 1}, factory)
@@ -232,7 +252,9 @@ def test_a_defaultdict_keeps_a_class_as_its_factory(factory):
 def test_another_factory_is_refused_at_a_missing_key(factory):
     back = restore(restore(collections.defaultdict(factory, a=1)))
     assert (back, back.get("b")) == ({"a": 1}, None)
-    with pytest.raises(KeyError, match="default factory of the defaultdict was not recorded") as caught:
+    with pytest.raises(
+        KeyError, match="default factory of the defaultdict was not recorded"
+    ) as caught:
         back["b"]
     assert isinstance(caught.value, Invalid)
 
@@ -242,7 +264,9 @@ def test_the_store_cannot_name_code_to_call(name, tmp_path):
     construction = {"": {"args": [["touch", str(tmp_path / "ran")]]}}
     for base in ("defaultdict", "Mapping", "dict"):
         state = {"base": base, "factory": name, "construction": construction}
-        back = Values().unpack("result", {"result": {}, "result_types": [[[], "subclass", name, state]]})
+        back = Values().unpack(
+            "result", {"result": {}, "result_types": [[[], "subclass", name, state]]}
+        )
         with pytest.raises(KeyError):
             back["a"]
     assert not list(tmp_path.iterdir())

@@ -20,7 +20,20 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Aborted, Agent, AsyncHawser, AsyncTurn, Done, Hawser, Invalid, NotFound, Turn, TxnRequest, VoteNo, testing
+from hawserdb import (
+    Aborted,
+    Agent,
+    AsyncHawser,
+    AsyncTurn,
+    Done,
+    Hawser,
+    Invalid,
+    NotFound,
+    Turn,
+    TxnRequest,
+    VoteNo,
+    testing,
+)
 from hawserdb._agents.votes import Voter
 from hawserdb._base.transient import is_transient
 
@@ -39,10 +52,14 @@ def idle(turn: Turn[Any]) -> None:
 
 
 @contextlib.contextmanager
-def wallet(db: Hawser, name: str, step: Callable[[Turn[Any]], object] = idle, prepare: Any = pay) -> Iterator[None]:
+def wallet(
+    db: Hawser, name: str, step: Callable[[Turn[Any]], object] = idle, prepare: Any = pay
+) -> Iterator[None]:
     """Run an agent with 100 credits until it gets a message at the end of the block."""
     with ThreadPoolExecutor() as pool:
-        running = pool.submit(db.run, name, step, start={"credits": 100, "log": []}, prepare=prepare, ttl=30)
+        running = pool.submit(
+            db.run, name, step, start={"credits": 100, "log": []}, prepare=prepare, ttl=30
+        )
         try:
             until(lambda: running.done() or db.agent(name).load(default=None))
             yield
@@ -75,7 +92,11 @@ def test_all_change_or_none(hawser: testing.Server, agent: Agent) -> None:
         assert hawser.transact({alice: -30, bob: 30}, timeout=LONG) == {alice: 2, bob: 2}
         with pytest.raises(Aborted, match="no funds") as no:
             hawser.transact({alice: -71, bob: 71}, timeout=LONG)
-        assert (no.value.agent, no.value.reason, is_transient(no.value)) == (alice, "no funds", False)
+        assert (no.value.agent, no.value.reason, is_transient(no.value)) == (
+            alice,
+            "no funds",
+            False,
+        )
         with pytest.raises(Aborted, match="prepare failed with TypeError"):
             hawser.transact({alice: "much", bob: 1}, timeout=LONG)
         hawser.transact({alice: -70, bob: 70}, timeout=LONG)
@@ -86,7 +107,9 @@ def test_a_partner_that_is_away_is_transient(hawser: testing.Server, agent: Agen
     with pytest.raises(NotFound) as absent:
         hawser.transact({agent.name: 1}, timeout=LONG)
     agent.save({})
-    with pytest.raises(Exception, match=r"prepare=|may have committed") as silent:  # the second message occurs on a starved machine
+    with pytest.raises(
+        Exception, match=r"prepare=|may have committed"
+    ) as silent:  # the second message occurs on a starved machine
         hawser.transact({agent.name: 1}, timeout=0.5)
     assert is_transient(absent.value)
     assert is_transient(silent.value)
@@ -110,12 +133,17 @@ def test_a_vote_saves_nothing_of_the_step_that_waits(hawser: testing.Server, age
         turn.state["log"].append(turn.receive().json())
         turn.send(other.name, "job")
         turn.state["credits"] -= 50
-        turn.state["log"].append(turn.wait(outside))  # the list was looked up before the transaction
+        turn.state["log"].append(
+            turn.wait(outside)
+        )  # the list was looked up before the transaction
         if len(seen) == 1:
             raise ConnectionError
         raise Done
 
-    assert hawser.run(agent.name, step, start={}, prepare=pay, ttl=30) == {"credits": 30, "log": ["order", "answer"]}
+    assert hawser.run(agent.name, step, start={}, prepare=pay, ttl=30) == {
+        "credits": 30,
+        "log": ["order", "answer"],
+    }
     assert seen == [{"credits": 90, "log": []}, {"credits": 80, "log": []}]
     assert (len(other._inbox(0, 0)), agent._inbox(0, 0)) == (1, [])
 
@@ -135,21 +163,30 @@ def test_transactions_come_between_busy_steps(hawser: testing.Server, agent: Age
     assert credits_of(hawser, agent.name) == [110 + 1000 * len(steps)]
 
 
-def test_a_step_that_changes_its_state_within_wait_runs_again(hawser: testing.Server, agent: Agent) -> None:
+def test_a_step_that_changes_its_state_within_wait_runs_again(
+    hawser: testing.Server, agent: Agent
+) -> None:
     attempts = []
 
     def step(turn: Turn[Any]) -> None:
         attempts.append(1)
         if len(attempts) == 1:
             with contextlib.suppress(Exception):
-                turn.wait(lambda: (hawser.transact({agent.name: 5}, timeout=LONG), turn.state.update(more=1)))
+                turn.wait(
+                    lambda: (
+                        hawser.transact({agent.name: 5}, timeout=LONG),
+                        turn.state.update(more=1),
+                    )
+                )
         raise Done
 
     assert hawser.run(agent.name, step, start={"credits": 0}, prepare=pay, ttl=30) == {"credits": 5}
 
 
 @pytest.mark.parametrize(("start", "end"), [(0, 10), ({"credits": 0}, {"credits": 12})])
-def test_a_step_that_overwrites_a_transaction_runs_again(hawser: testing.Server, agent: Agent, start: Any, end: Any) -> None:
+def test_a_step_that_overwrites_a_transaction_runs_again(
+    hawser: testing.Server, agent: Agent, start: Any, end: Any
+) -> None:
     payments = [{agent.name: 5}]
 
     def earn() -> int:
@@ -164,10 +201,21 @@ def test_a_step_that_overwrites_a_transaction_runs_again(hawser: testing.Server,
             turn.state += turn.wait(earn)
         raise Done
 
-    assert hawser.run(agent.name, step, start=start, prepare=pay if start else lambda n, asked: n + asked.json(), ttl=30) == end
+    assert (
+        hawser.run(
+            agent.name,
+            step,
+            start=start,
+            prepare=pay if start else lambda n, asked: n + asked.json(),
+            ttl=30,
+        )
+        == end
+    )
 
 
-def test_a_question_is_not_asked_again_after_a_transaction(hawser: testing.Server, agent: Agent) -> None:
+def test_a_question_is_not_asked_again_after_a_transaction(
+    hawser: testing.Server, agent: Agent
+) -> None:
     expert = hawser.agent(agent.name + "/expert")
     expert.save({})
 
@@ -183,25 +231,42 @@ def test_a_question_is_not_asked_again_after_a_transaction(hawser: testing.Serve
 
 
 @pytest.mark.parametrize("prepare", [pay, None])
-def test_the_yes_of_an_earlier_owner_binds(hawser: testing.Server, agent: Agent, prepare: Any) -> None:
+def test_the_yes_of_an_earlier_owner_binds(
+    hawser: testing.Server, agent: Agent, prepare: Any
+) -> None:
     late = hawser.agent(agent.name + "/late")
     late.save({})
     agent.save({"credits": 100})
 
     def vote(method: str, name: str, body: Any, headers: dict[str, str]) -> None:
-        txn = hawser.call("GET", "votes/" + name, query={"wait_ms": 60000}, wait=60).json()["turn"]["txn"]
-        hawser.call(method, "votes/" + name, query={"txn": txn}, body=json.dumps(body).encode(), headers=headers)
+        txn = hawser.call("GET", "votes/" + name, query={"wait_ms": 60000}, wait=60).json()["turn"][
+            "txn"
+        ]
+        hawser.call(
+            method,
+            "votes/" + name,
+            query={"txn": txn},
+            body=json.dumps(body).encode(),
+            headers=headers,
+        )
 
     def step(turn: Turn[Any]) -> None:
         if not decision.done():
-            threading.Timer(0.1, vote, ("POST", late.name, {"yes": True}, {})).start()  # the save is locked, or comes too late
+            threading.Timer(
+                0.1, vote, ("POST", late.name, {"yes": True}, {})
+            ).start()  # the save is locked, or comes too late
         turn.state["credits"] += 1
         raise Done
 
     with ThreadPoolExecutor() as pool:
         decision = pool.submit(hawser.transact, {agent.name: -30, late.name: 0}, timeout=LONG)
         with agent.claim(ttl=30) as own:
-            vote("PUT", agent.name, {"credits": 70}, {"Content-Type": "application/json", "If-Match": '"1"', **own._fence()})
+            vote(
+                "PUT",
+                agent.name,
+                {"credits": 70},
+                {"Content-Type": "application/json", "If-Match": '"1"', **own._fence()},
+            )
         steps = iter([step])
         once = lambda turn: next(steps, lambda turn: (decision.result(LONG), step(turn)))(turn)  # noqa: E731
         assert hawser.run(agent.name, once, start={}, prepare=prepare, ttl=30) == {"credits": 71}
@@ -218,11 +283,15 @@ def test_a_vote_whose_answer_is_lost_counts_once(hawser: testing.Server, agent: 
             turn.wait(lambda: hawser.transact({agent.name: -1}, timeout=LONG))
             raise Done
 
-        assert client.run(agent.name, step, start={"credits": 100}, prepare=prepare, ttl=600) == {"credits": 99}
+        assert client.run(agent.name, step, start={"credits": 100}, prepare=prepare, ttl=600) == {
+            "credits": 99
+        }
         assert relay.lost
 
 
-def test_a_prepare_that_hangs_is_left_behind(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_prepare_that_hangs_is_left_behind(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("hawserdb._agents.votes.PREPARE_TIME", 0.2)
     thaw = threading.Event()
     first = [lambda *_: thaw.wait()]
@@ -261,7 +330,10 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
         async with AsyncHawser(hawser.url) as db:
             runs = ((alice, payer, 100), (bob, payee, 0))
             return await asyncio.gather(
-                *(db.run(name, step, start=Wallet(n, []), prepare=prepare, ttl=30) for name, step, n in runs)
+                *(
+                    db.run(name, step, start=Wallet(n, []), prepare=prepare, ttl=30)
+                    for name, step, n in runs
+                )
             )
 
     assert asyncio.run(main()) == [Wallet(71, ["thought", "has 71"]), Wallet(30, [])]
@@ -270,16 +342,24 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
 def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with pytest.raises(Invalid, match="prepare="):
         hawser.run(agent.name, lambda turn: turn.wait(), start={})
-    mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}  # check= by mistake, instead of checks=
+    mixed_up: dict[str, Any] = {
+        "start": {},
+        "check": {"disk": print},
+    }  # check= by mistake, instead of checks=
     with pytest.raises(TypeError, match="check= must be a single function"):
         hawser.run(agent.name, lambda _: Done, **mixed_up)
-    with wallet(hawser, agent.name, prepare=lambda *_: True), pytest.raises(Aborted, match="TypeError"):
+    with (
+        wallet(hawser, agent.name, prepare=lambda *_: True),
+        pytest.raises(Aborted, match="TypeError"),
+    ):
         hawser.transact({agent.name: 1}, timeout=LONG)
     assert credits_of(hawser, agent.name) == [100]
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatch, caplog, is_async):
+def test_the_poll_for_transactions_ends_with_the_claim(
+    hawser, agent, monkeypatch, caplog, is_async
+):
     """The poll goes to a server that never responds, so only the client can end it."""
     request, vote, polls, has_ended = Hawser._request, Voter.run, [], threading.Event()
 
@@ -300,11 +380,20 @@ def test_the_poll_for_transactions_ends_with_the_claim(hawser, agent, monkeypatc
 
     async def main():
         async with AsyncHawser(hawser.url) as db:
-            await db.run(agent.name, functools.partial(asyncio.to_thread, step), start=0, prepare=pay, ttl=LONG)
+            await db.run(
+                agent.name,
+                functools.partial(asyncio.to_thread, step),
+                start=0,
+                prepare=pay,
+                ttl=LONG,
+            )
 
     monkeypatch.setattr(Hawser, "_request", redirect)
     monkeypatch.setattr(Voter, "run", observe)
-    with socket.create_server(("127.0.0.1", 0)) as server, Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=600) as silent:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        Hawser(f"127.0.0.1:{server.getsockname()[1]}", timeout=600) as silent,
+    ):
         if is_async:
             asyncio.run(main())
         else:

@@ -27,13 +27,17 @@ async def chat(run: durable.AsyncRun) -> None:
 
     for number in itertools.count(1):
         text = (await incoming)["text"]
-        incoming = asyncio.create_task(run.receive(key=str(number)))  # waits for the next message during this turn
+        incoming = asyncio.create_task(
+            run.receive(key=str(number))
+        )  # waits for the next message during this turn
         await run.stream({"type": "user", "text": text})
         history += await run.step(f"turn {number}", turn, text)
         await run.stream({"type": "done"})
 
 
-async def reply(run: durable.AsyncRun, history: list[Message], text: str, is_interrupted: Callable[[], bool]) -> list[Message]:
+async def reply(
+    run: durable.AsyncRun, history: list[Message], text: str, is_interrupted: Callable[[], bool]
+) -> list[Message]:
     """Answer one message, and return the messages of the turn."""
     messages: list[Message] = [{"role": "user", "content": text}]
 
@@ -62,6 +66,9 @@ async def refund(run: durable.AsyncRun, call: Message) -> str:
     """Pay a refund if a person allows it."""
     arguments = json.loads(call["function"]["arguments"])
     data = {"tool": "refund", "arguments": arguments, "call_id": call["id"]}
-    if await run.ask(f"Refund order {arguments['order']}?", choices=["yes", "no"], data=data) == "no":
+    if (
+        await run.ask(f"Refund order {arguments['order']}?", choices=["yes", "no"], data=data)
+        == "no"
+    ):
         return "the refund was declined"
     return await run.step(f"refund {call['id']}", mocks.refund, arguments["order"], call["id"])

@@ -21,7 +21,9 @@ from hawserdb import Hawser, HawserError, Invalid, durable
 
 HERE = Path(__file__).resolve().parent
 TYPESCRIPT = HERE / "../../../typescript"
-READER = Path(os.environ.get("BROWSER_JS") or TYPESCRIPT / "dist/src/browser.js")  # the module "hawserdb/browser"
+READER = Path(
+    os.environ.get("BROWSER_JS") or TYPESCRIPT / "dist/src/browser.js"
+)  # the module "hawserdb/browser"
 CHAT = "chats/demo"  # a real application authenticates the user, and selects that user's chat
 MAX_BODY = 16_000  # bytes
 
@@ -51,14 +53,20 @@ class Handler(BaseHTTPRequestHandler):
         try:
             size = int(self.headers.get("Content-Length", 0))
             if self.headers.get_content_type() != "application/json" or not 0 < size <= MAX_BODY:
-                raise ValueError(f"send application/json of at most {MAX_BODY} bytes")  # other sites' forms cannot send this type
+                raise ValueError(
+                    f"send application/json of at most {MAX_BODY} bytes"
+                )  # other sites' forms cannot send this type
             match self.path, json.loads(self.rfile.read(size)):
                 case "/send", {"text": str(text), "interrupt": bool(interrupt)}:
                     send(text.encode(errors="replace").decode(), interrupt)
-                case "/answer", {"question": str(question), "answer": "yes" | "no" as answer} if question:
+                case "/answer", {"question": str(question), "answer": "yes" | "no" as answer} if (
+                    question
+                ):
                     durable.answer(CHAT, answer, question=question, hawser=hawser)
                 case _:
-                    raise ValueError("post text and interrupt to /send, or question and answer to /answer")
+                    raise ValueError(
+                        "post text and interrupt to /send, or question and answer to /answer"
+                    )
         except (ValueError, HawserError) as error:
             self.respond(str(error), status=400 if isinstance(error, ValueError | Invalid) else 503)
         else:
@@ -74,7 +82,9 @@ class Handler(BaseHTTPRequestHandler):
 
 def keep_worker_running() -> None:
     while True:
-        with subprocess.Popen([sys.executable, "-m", "hawserdb.durable", "work", "agent"], cwd=HERE) as worker:
+        with subprocess.Popen(
+            [sys.executable, "-m", "hawserdb.durable", "work", "agent"], cwd=HERE
+        ) as worker:
             try:
                 print(f"To crash the worker: kill -9 {worker.pid}", flush=True)
                 worker.wait()
@@ -86,13 +96,17 @@ def keep_worker_running() -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("port", type=int, nargs="?", default=8000)
-    parser.add_argument("--no-worker", action="store_true", help="leave the chat to workers that you start")
+    parser.add_argument(
+        "--no-worker", action="store_true", help="leave the chat to workers that you start"
+    )
     options = parser.parse_args()
     if not READER.is_file() and "BROWSER_JS" not in os.environ and TYPESCRIPT.is_dir():
         build = "npm ci --include=dev --prefer-offline --no-audit --no-fund && npm run prepack"
         subprocess.run(build, shell=True, cwd=TYPESCRIPT, stdout=sys.stderr, check=False)
     if not READER.is_file():
-        sys.exit(f"{READER} is missing; install Node.js, or set BROWSER_JS to the path of that file")
+        sys.exit(
+            f"{READER} is missing; install Node.js, or set BROWSER_JS to the path of that file"
+        )
     chat.start(CHAT, hawser=hawser)  # changes nothing if the chat exists
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     server = ThreadingHTTPServer(("127.0.0.1", options.port), Handler)

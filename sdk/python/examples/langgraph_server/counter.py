@@ -20,4 +20,6 @@ async def step(state: State) -> State:
 
 
 builder = StateGraph(State).add_node(step).add_edge(START, "step")
-graph = builder.add_conditional_edges("step", lambda state: "step" if state["count"] < 20 else END).compile()
+graph = builder.add_conditional_edges(
+    "step", lambda state: "step" if state["count"] < 20 else END
+).compile()

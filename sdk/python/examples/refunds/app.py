@@ -22,7 +22,9 @@ class Complaint(BaseModel):
 
 class Approval(BaseModel):
     answer: Literal["yes", "no"]
-    question: str = ""  # send the question that the person saw, so that the answer cannot reach a later one
+    question: str = (
+        ""  # send the question that the person saw, so that the answer cannot reach a later one
+    )
 
 
 class Status(BaseModel):
@@ -42,16 +44,28 @@ async def start(order: int, complaint: Complaint) -> dict[str, str]:
 @app.get("/refunds/{order}")
 async def show(order: int) -> Status:
     status = await durable.status_async(f"refund/{order}", hawser=hawser)
-    result = await durable.result_async(status.id, hawser=hawser) if status.state == "done" else None
-    return Status(state=status.state, worker=status.owner, questions=list(status.questions), result=result)
+    result = (
+        await durable.result_async(status.id, hawser=hawser) if status.state == "done" else None
+    )
+    return Status(
+        state=status.state, worker=status.owner, questions=list(status.questions), result=result
+    )
 
 
 @app.post("/refunds/{order}/approval", status_code=204)
 async def approve(order: int, approval: Approval) -> None:
-    await durable.answer_async(f"refund/{order}", approval.answer, question=approval.question, hawser=hawser)
+    await durable.answer_async(
+        f"refund/{order}", approval.answer, question=approval.question, hawser=hawser
+    )
 
 
 @app.exception_handler(HawserError)
 async def report(request: Request, error: HawserError) -> JSONResponse:
-    status = 404 if isinstance(error, NotFound) else 409 if isinstance(error, Invalid) or error.retry == "never" else 503
+    status = (
+        404
+        if isinstance(error, NotFound)
+        else 409
+        if isinstance(error, Invalid) or error.retry == "never"
+        else 503
+    )
     return JSONResponse({"detail": str(error)}, status)

@@ -24,13 +24,27 @@ async def complete(request: dict[str, Any]) -> dict[str, Any]:
     results = [message["content"] for message in request["messages"] if message["role"] == "tool"]
     message: dict[str, Any] = {"role": "assistant"}
     if len(results) < 2:
-        name, arguments = ("pay_refund", {"amount": int(results[0])}) if results else ("deduct_fee", {})
+        name, arguments = (
+            ("pay_refund", {"amount": int(results[0])}) if results else ("deduct_fee", {})
+        )
         function = {"name": name, "arguments": json.dumps(arguments)}
-        message["tool_calls"] = [{"id": f"call_{len(model_calls)}", "type": "function", "function": function}]
+        message["tool_calls"] = [
+            {"id": f"call_{len(model_calls)}", "type": "function", "function": function}
+        ]
     else:
         message["content"] = results[-1]
-    choice = {"index": 0, "message": message, "finish_reason": "stop" if "content" in message else "tool_calls"}
-    return {"id": "mock", "object": "chat.completion", "created": 0, "model": request["model"], "choices": [choice]}
+    choice = {
+        "index": 0,
+        "message": message,
+        "finish_reason": "stop" if "content" in message else "tool_calls",
+    }
+    return {
+        "id": "mock",
+        "object": "chat.completion",
+        "created": 0,
+        "model": request["model"],
+        "choices": [choice],
+    }
 
 
 @app.get("/orders/{order}")
@@ -60,4 +74,8 @@ async def release() -> None:
 
 @app.get("/ledger")
 async def ledger() -> dict[str, Any]:
-    return {"payments": list(payments.values()), "payment_requests": payment_requests, "model_calls": model_calls}
+    return {
+        "payments": list(payments.values()),
+        "payment_requests": payment_requests,
+        "model_calls": model_calls,
+    }

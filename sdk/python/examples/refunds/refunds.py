@@ -8,7 +8,13 @@ import os
 from dataclasses import dataclass
 
 import httpx
-from agents import Agent, OpenAIChatCompletionsModel, RunContextWrapper, function_tool, set_tracing_disabled
+from agents import (
+    Agent,
+    OpenAIChatCompletionsModel,
+    RunContextWrapper,
+    function_tool,
+    set_tracing_disabled,
+)
 from openai import AsyncOpenAI
 
 from hawserdb import durable
@@ -44,7 +50,9 @@ def deduct_fee(context: RunContextWrapper[Refund]) -> int:
     return context.context.amount
 
 
-@function_tool(needs_approval=True, failure_error_function=None)  # an error fails the step instead of going to the model
+@function_tool(
+    needs_approval=True, failure_error_function=None
+)  # an error fails the step instead of going to the model
 async def pay_refund(context: RunContextWrapper[Refund], amount: int) -> str:
     """Pay the refund to the customer."""
     refund = context.context
@@ -53,7 +61,9 @@ async def pay_refund(context: RunContextWrapper[Refund], amount: int) -> str:
     # If the worker dies before the response is recorded, the next worker repeats this request.
     # The idempotency key lets the payment service recognize the repetition.
     response = await shop.post(
-        "/payments", json={"order": refund.order, "amount": amount}, headers={"Idempotency-Key": f"refund-{refund.order}"}
+        "/payments",
+        json={"order": refund.order, "amount": amount},
+        headers={"Idempotency-Key": f"refund-{refund.order}"},
     )
     return f"Paid {amount}, receipt {response.raise_for_status().json()['receipt']}."
 

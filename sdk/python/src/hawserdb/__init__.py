@@ -5,7 +5,16 @@
 
 from . import effect, question, transient  # noqa: F401 - released attributes of the package
 from .agent import Agent, Owned
-from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncServeTurn, AsyncStreamReader, AsyncTransaction, AsyncTurn, AsyncWatch
+from .aio import (
+    AsyncAgent,
+    AsyncHawser,
+    AsyncOwned,
+    AsyncServeTurn,
+    AsyncStreamReader,
+    AsyncTransaction,
+    AsyncTurn,
+    AsyncWatch,
+)
 from .calls import CallPolicy
 from .client import Hawser
 from .errors import (

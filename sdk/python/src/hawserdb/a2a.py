@@ -20,20 +20,43 @@ from ._store.agent import Agent
 from ._store.several import MAX_LOADED, load_all
 
 with extra("a2a"):
-    from a2a.server.cluster import ConcurrentTaskModificationError, StoredTask, TaskVersion, VersionedTaskStore
+    from a2a.server.cluster import (
+        ConcurrentTaskModificationError,
+        StoredTask,
+        TaskVersion,
+        VersionedTaskStore,
+    )
     from a2a.server.context import ServerCallContext
     from a2a.server.events import Event
     from a2a.server.owner_resolver import OwnerResolver, resolve_user_scope
     from a2a.server.tasks import PushNotificationConfigStore, TaskStore
     from a2a.server.tasks.push_notification_config_store import normalize_push_notification_config
-    from a2a.types.a2a_pb2 import ListTasksRequest, ListTasksResponse, Task, TaskPushNotificationConfig, TaskState
+    from a2a.types.a2a_pb2 import (
+        ListTasksRequest,
+        ListTasksResponse,
+        Task,
+        TaskPushNotificationConfig,
+        TaskState,
+    )
     from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE
     from a2a.utils.errors import InvalidParamsError
-    from a2a.utils.task import ListTasksCursor, decode_list_tasks_cursor, decode_page_token, encode_list_tasks_cursor
+    from a2a.utils.task import (
+        ListTasksCursor,
+        decode_list_tasks_cursor,
+        decode_page_token,
+        encode_list_tasks_cursor,
+    )
     from google.protobuf.json_format import MessageToDict, Parse  # type: ignore[import-untyped]
 
-CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels by which listings filter and sort tasks
-ENDED = {TaskState.Value(f"TASK_STATE_{name}") for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")}
+CONTEXT, STATE, UPDATED = (
+    "a2a.context",
+    "a2a.state",
+    "a2a.updated",
+)  # labels by which listings filter and sort tasks
+ENDED = {
+    TaskState.Value(f"TASK_STATE_{name}")
+    for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")
+}
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 SortKey = tuple[int, str]  # a task's update time in nanoseconds, and its id
@@ -44,17 +67,28 @@ class _Task(Lines):
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent, content_type=_state.JSON)
-        self.seen = self.saved = 0  # the last version that this store has read or saved, and the last that it has saved
+        self.seen = self.saved = (
+            0  # the last version that this store has read or saved, and the last that it has saved
+        )
 
     def get(self, task_id: str) -> StoredTask | None:
         """Return the task with its version, or None if it does not exist."""
         with self.turn:
             lines, self.seen = self.read_version()
-            return StoredTask(_with_id(Parse(b"".join(lines), Task()), task_id), TaskVersion(self.seen)) if self.seen else None
+            return (
+                StoredTask(
+                    _with_id(Parse(b"".join(lines), Task()), task_id), TaskVersion(self.seen)
+                )
+                if self.seen
+                else None
+            )
 
     def save(self, task: Task, may_replace: Callable[[Task | None], bool]) -> TaskVersion:
         """Save a task if ``may_replace`` accepts the stored task. During that call, ``version`` is the stored task's version."""
-        line, labels = line_of(MessageToDict(task)), {STATE: str(task.status.state), CONTEXT: _short(task.context_id)}
+        line, labels = (
+            line_of(MessageToDict(task)),
+            {STATE: str(task.status.state), CONTEXT: _short(task.context_id)},
+        )
         if task.status.HasField("timestamp"):
             labels[UPDATED] = str(task.status.timestamp.ToNanoseconds())
 
@@ -74,7 +108,11 @@ class _Tasks:
     """The common base of both task stores."""
 
     def __init__(
-        self, hawser: Hawser | None = None, *, prefix: str = "a2a", owner_resolver: OwnerResolver = resolve_user_scope
+        self,
+        hawser: Hawser | None = None,
+        *,
+        prefix: str = "a2a",
+        owner_resolver: OwnerResolver = resolve_user_scope,
     ) -> None:
         self._db = client_of(hawser)
         self._prefix, self._owner_of = prefix, owner_resolver
@@ -93,21 +131,42 @@ class _Tasks:
             wanted[CONTEXT] = _short(params.context_id)
         if params.status:
             wanted[STATE] = str(params.status)
-        since = params.status_timestamp_after.ToNanoseconds() if params.HasField("status_timestamp_after") else -1
+        since = (
+            params.status_timestamp_after.ToNanoseconds()
+            if params.HasField("status_timestamp_after")
+            else -1
+        )
         matches: list[tuple[SortKey, str, int]] = []
         for agent in self._db.agents(folder):
-            if agent.version and agent.name.rpartition("/")[0] == folder and wanted.items() <= agent.version.labels.items():
+            if (
+                agent.version
+                and agent.name.rpartition("/")[0] == folder
+                and wanted.items() <= agent.version.labels.items()
+            ):
                 updated = int(agent.version.labels.get(UPDATED, -1))
                 if updated >= since:
-                    matches.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.version.number))
+                    matches.append(
+                        (
+                            (updated, text_of(agent.name.rpartition("/")[2])),
+                            agent.name,
+                            agent.version.number,
+                        )
+                    )
         matches.sort(reverse=True)
         rest = matches[_page_start(params.page_token, [sort_key for sort_key, _, _ in matches]) :]
         size = min(params.page_size or DEFAULT_LIST_TASKS_PAGE_SIZE, MAX_LOADED)
         page = rest[:size]
-        states = {name: state for name, _, state in load_all(self._db, [(name, number) for _, name, number in page])}
+        states = {
+            name: state
+            for name, _, state in load_all(self._db, [(name, number) for _, name, number in page])
+        }
         tasks = {name: Parse(states[name], Task()) for _, name, _ in page if name in states}
         return ListTasksResponse(
-            tasks=[_with_id(task, own) for name, task in tasks.items() if (own := id_in(folder, name, task.id)) is not None],
+            tasks=[
+                _with_id(task, own)
+                for name, task in tasks.items()
+                if (own := id_in(folder, name, task.id)) is not None
+            ],
             next_page_token=_token_after(page[-1][0]) if len(rest) > size else "",
             total_size=len(matches),
             page_size=size,
@@ -167,7 +226,10 @@ class HawserTaskStore(_Tasks, TaskStore):
             state = stored.status.state
             if state in ENDED and state != task.status.state:
                 return entry.saved == entry.version and state != TaskState.TASK_STATE_CANCELED
-            return entry.seen in (0, entry.version) or task.status.state == TaskState.TASK_STATE_CANCELED
+            return (
+                entry.seen in (0, entry.version)
+                or task.status.state == TaskState.TASK_STATE_CANCELED
+            )
 
         await _call(entry.save, task, may_replace)
 
@@ -181,43 +243,70 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
     """Stores push notification configurations as lines of the Hawser agents ``a2a-push/<task id>/<owner>``."""
 
     def __init__(
-        self, hawser: Hawser | None = None, *, prefix: str = "a2a-push", owner_resolver: OwnerResolver = resolve_user_scope
+        self,
+        hawser: Hawser | None = None,
+        *,
+        prefix: str = "a2a-push",
+        owner_resolver: OwnerResolver = resolve_user_scope,
     ) -> None:
         self._db = client_of(hawser)
         self._prefix, self._owner_of = prefix, owner_resolver
 
     def _lines(self, task_id: str, context: ServerCallContext) -> Lines:
-        return Lines(self._db.agent(name_of(self._prefix, task_id, self._owner_of(context))), begins_empty=True)
+        return Lines(
+            self._db.agent(name_of(self._prefix, task_id, self._owner_of(context))),
+            begins_empty=True,
+        )
 
     async def set_info(
-        self, task_id: str, notification_config: TaskPushNotificationConfig, context: ServerCallContext
+        self,
+        task_id: str,
+        notification_config: TaskPushNotificationConfig,
+        context: ServerCallContext,
     ) -> TaskPushNotificationConfig:
         """Add a configuration of the caller, or replace the configuration with the same id."""
-        config: TaskPushNotificationConfig = normalize_push_notification_config(task_id, notification_config)
+        config: TaskPushNotificationConfig = normalize_push_notification_config(
+            task_id, notification_config
+        )
         line = line_of(MessageToDict(config))
-        await _call(self._lines(task_id, context).change, lambda lines: [*_without(lines, config.id), line])
+        await _call(
+            self._lines(task_id, context).change, lambda lines: [*_without(lines, config.id), line]
+        )
         return config
 
-    async def get_info(self, task_id: str, context: ServerCallContext) -> list[TaskPushNotificationConfig]:
+    async def get_info(
+        self, task_id: str, context: ServerCallContext
+    ) -> list[TaskPushNotificationConfig]:
         """Return the caller's configurations for a task."""
-        return [_config(line, task_id) for line in await _call(self._lines(task_id, context).read) or []]
+        return [
+            _config(line, task_id) for line in await _call(self._lines(task_id, context).read) or []
+        ]
 
     async def get_info_for_dispatch(self, task_id: str) -> list[TaskPushNotificationConfig]:
         """Return the configurations of all owners for a task."""
 
         def load() -> list[TaskPushNotificationConfig]:
             agents = [(agent.name, 0) for agent in self._db.agents(name_of(self._prefix, task_id))]
-            return [_config(line, task_id) for _, _, state in load_all(self._db, agents) for line in state.splitlines()]
+            return [
+                _config(line, task_id)
+                for _, _, state in load_all(self._db, agents)
+                for line in state.splitlines()
+            ]
 
         return await _call(load)
 
-    async def delete_info(self, task_id: str, context: ServerCallContext, config_id: str | None = None) -> None:
+    async def delete_info(
+        self, task_id: str, context: ServerCallContext, config_id: str | None = None
+    ) -> None:
         """Delete a configuration of the caller. For None delete all of the caller's configurations, with their versions."""
         entry = self._lines(task_id, context)
         if config_id is None:
             await _call(entry.delete)
         else:
-            await _call(entry.change, lambda lines: None if (rest := _without(lines, config_id)) == lines else rest)
+            await _call(
+                entry.change,
+                lambda lines: None if (rest := _without(lines, config_id)) == lines else rest,
+            )
 
 
 def _with_id(task: Task, task_id: str) -> Task:
@@ -242,11 +331,17 @@ def _without(lines: list[bytes], config_id: str) -> list[bytes]:
 
 def _short(text: str) -> str:
     """Return a text as a label value, or its hash if a label cannot hold it."""
-    return text if len(text.encode()) <= 500 and not CONTROL.search(text) else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
+    return (
+        text
+        if len(text.encode()) <= 500 and not CONTROL.search(text)
+        else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
+    )
 
 
 def _token_after(sort_key: SortKey) -> str:
-    return encode_list_tasks_cursor(ListTasksCursor(sort_key[0] if sort_key[0] >= 0 else None, sort_key[1]))
+    return encode_list_tasks_cursor(
+        ListTasksCursor(sort_key[0] if sort_key[0] >= 0 else None, sort_key[1])
+    )
 
 
 def _page_start(token: str, sort_keys: list[SortKey]) -> int:
@@ -257,7 +352,8 @@ def _page_start(token: str, sort_keys: list[SortKey]) -> int:
         return sum(sort_key >= (int(old[1]), old[2]) for sort_key in sort_keys)
     if cursor := decode_list_tasks_cursor(token):
         return sum(
-            sort_key >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id) for sort_key in sort_keys
+            sort_key >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id)
+            for sort_key in sort_keys
         )
     try:
         return [name for _, name in sort_keys].index(decode_page_token(token))

@@ -43,7 +43,9 @@ class HawserSessionStore(SessionStore):
     ``project`` overrides that key, so that a session can be resumed in any directory.
     """
 
-    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "claude", project: str | None = None) -> None:
+    def __init__(
+        self, hawser: Hawser | None = None, *, prefix: str = "claude", project: str | None = None
+    ) -> None:
         self._db = client_of(hawser)
         self._prefix, self._project = prefix, project
         self._open = LRUCache(lambda name: _Transcript(self._db.agent(name)))
@@ -75,17 +77,19 @@ class HawserSessionStore(SessionStore):
         """Return a transcript, or None if it does not exist."""
         lines = await _call(self._transcript(key).read)
         if lines is None and not self._project and not key.get("subpath"):
-            hint = (
-                "if the session started in another directory, pass that directory's project key to HawserSessionStore as project="
+            hint = "if the session started in another directory, pass that directory's project key to HawserSessionStore as project="
+            log.warning(
+                "project %r has no session %r; %s", key["project_key"], key["session_id"], hint
             )
-            log.warning("project %r has no session %r; %s", key["project_key"], key["session_id"], hint)
         return None if lines is None else [_entry(line, key["session_id"]) for line in lines]
 
     async def list_sessions(self, project_key: str) -> list[SessionStoreListEntry]:
         """Return the sessions of a project, without those of its subagents."""
         transcripts = await _call(lambda: list(self._below(self._name(project_key))))
         return [
-            {"session_id": text_of(rest[0]), "mtime": _milliseconds(version)} for rest, version in transcripts if len(rest) == 1
+            {"session_id": text_of(rest[0]), "mtime": _milliseconds(version)}
+            for rest, version in transcripts
+            if len(rest) == 1
         ]
 
     async def list_session_summaries(self, project_key: str) -> list[SessionSummaryEntry]:
@@ -95,7 +99,9 @@ class HawserSessionStore(SessionStore):
             summary = text_in(version.labels, SUMMARY)
             if summary and len(rest) == 1:
                 data = json.loads(summary)
-                summaries.append({"session_id": text_of(rest[0]), "mtime": _milliseconds(version), "data": data})
+                summaries.append(
+                    {"session_id": text_of(rest[0]), "mtime": _milliseconds(version), "data": data}
+                )
         return summaries
 
     async def delete(self, key: SessionKey) -> None:
@@ -113,7 +119,9 @@ class HawserSessionStore(SessionStore):
 
     async def list_subkeys(self, key: SessionListSubkeysKey) -> list[str]:
         """Return the subpaths of a session, which are the transcripts of its subagents."""
-        transcripts = await _call(lambda: list(self._below(self._name(key["project_key"], key["session_id"]))))
+        transcripts = await _call(
+            lambda: list(self._below(self._name(key["project_key"], key["session_id"])))
+        )
         return ["/".join(map(text_of, rest)) for rest, _ in transcripts if rest != [""]]
 
 
@@ -122,7 +130,9 @@ class _Transcript(Lines):
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent)
-        self._indexed_lines: list[bytes] | None = None  # the lines from which _ids and _summary were computed
+        self._indexed_lines: list[bytes] | None = (
+            None  # the lines from which _ids and _summary were computed
+        )
         self._ids: set[Any] = set()
         self._summary: SessionSummaryEntry | None = None
 
@@ -133,7 +143,9 @@ class _Transcript(Lines):
             if lines is not self._indexed_lines:
                 self._ids, self._summary = set(), None
                 self._take(key, [json.loads(line) for line in lines])
-            self._indexed_lines = None  # invalidate the cache, in case an entry cannot be serialized
+            self._indexed_lines = (
+                None  # invalidate the cache, in case an entry cannot be serialized
+            )
             new = self._take(key, entries)
             self._indexed_lines = lines + [line_of(entry) for entry in new] if new else lines
             return self._indexed_lines if new else None

@@ -42,19 +42,33 @@ class MockModel(BaseChatModel):
     async def _agenerate(self, messages: list[BaseMessage], *_: Any, **__: Any) -> ChatResult:
         return await agenerate_from_stream(self._astream(messages))
 
-    async def _astream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> AsyncIterator[ChatGenerationChunk]:
+    async def _astream(
+        self, messages: list[BaseMessage], *_: Any, **__: Any
+    ) -> AsyncIterator[ChatGenerationChunk]:
         last = messages[-1]
         if self.tool and last.type == "human" and NEEDS_TOOL.search(last.text):
             fields = self.tool["parameters"]["properties"]
-            arguments = {name: last.text if field.get("type") == "string" else 1 for name, field in fields.items()}
-            call = {"name": self.tool["name"], "args": json.dumps(arguments), "id": uuid.uuid4().hex, "index": 0}
+            arguments = {
+                name: last.text if field.get("type") == "string" else 1
+                for name, field in fields.items()
+            }
+            call = {
+                "name": self.tool["name"],
+                "args": json.dumps(arguments),
+                "id": uuid.uuid4().hex,
+                "index": 0,
+            }
             yield ChatGenerationChunk(message=AIMessageChunk("", tool_call_chunks=[call]))
             return
         greeting = "Bonjour" if "French" in messages[0].text else "Hello"
-        for word in ["word"] * 200 if NEEDS_TIME.search(last.text) else [greeting, *last.text.split()[:20]]:
+        for word in (
+            ["word"] * 200 if NEEDS_TIME.search(last.text) else [greeting, *last.text.split()[:20]]
+        ):
             await asyncio.sleep(0.02)
             yield ChatGenerationChunk(message=AIMessageChunk(word + " "))
-        yield ChatGenerationChunk(message=AIMessageChunk("", response_metadata={"model_name": self.model_name}))
+        yield ChatGenerationChunk(
+            message=AIMessageChunk("", response_metadata={"model_name": self.model_name})
+        )
 
 
 if __name__ == "__main__":

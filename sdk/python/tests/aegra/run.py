@@ -61,7 +61,11 @@ DIFFERENCES = {
         "runs_crud_and_join",
         "latest_state_with_subgraphs",
     ],
-    "They need Aegra's store scopes for organizations.": ["TestOrgStoreSharing", "user_without_org", "org_prefix_without"],
+    "They need Aegra's store scopes for organizations.": [
+        "TestOrgStoreSharing",
+        "user_without_org",
+        "org_prefix_without",
+    ],
     "Their custom routes get the user from Aegra's code, instead of request.user.": [
         "whoami_returns_user_data",
         "custom_protected_requires_auth",
@@ -105,8 +109,13 @@ DIFFERENCES = {
     "Here a run that stops at a question has the status success, and its thread has the status interrupted.": [
         "latest_state_human_in_loop"
     ],
-    "Here a disconnect cancels a run only if on_disconnect requests that.": ["sse_client_disconnect_cancels"],
-    "Here a missing store item is null, instead of 404.": ["store_endpoints_via_sdk", "other_org_cannot_read_item"],
+    "Here a disconnect cancels a run only if on_disconnect requests that.": [
+        "sse_client_disconnect_cancels"
+    ],
+    "Here a missing store item is null, instead of 404.": [
+        "store_endpoints_via_sdk",
+        "other_org_cannot_read_item",
+    ],
     "Aegra treats an update without values as a read, and merges a list of updates. Here the graph gets the values unchanged.": [
         "post_state_query_like",
         "update_with_values_none",
@@ -127,13 +136,26 @@ def fetch(folder: Path) -> None:
     """Download the tests, the graphs and their configuration."""
     release = f"aegra-api=={importlib.metadata.version('aegra-api')}"
     for command in (
-        [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--no-binary=aegra-api", release],
+        [
+            sys.executable,
+            "-m",
+            "pip",
+            "download",
+            "--quiet",
+            "--no-deps",
+            "--no-binary=aegra-api",
+            release,
+        ],
         ["git", "init", "--quiet"],
         ["git", "fetch", "--quiet", "--depth=1", REPOSITORY, COMMIT],
         ["git", "checkout", "--quiet", COMMIT, "--", "examples", "aegra.json"],
     ):
         subprocess.run(command, cwd=folder, check=True)
-    subprocess.run(["tar", "-xf", next(folder.glob("*.tar.gz")), "--strip-components=1"], cwd=folder, check=True)
+    subprocess.run(
+        ["tar", "-xf", next(folder.glob("*.tar.gz")), "--strip-components=1"],
+        cwd=folder,
+        check=True,
+    )
 
 
 @contextlib.contextmanager
@@ -141,13 +163,24 @@ def serving(folder: Path, auth: str) -> Iterator[dict[str, str]]:
     """Run the server on a free port, and yield the environment for the tests."""
     config = json.loads((folder / "aegra.json").read_text())
     del config["store"]  # It has only Aegra's own key "scopes".
-    (folder / "langgraph.json").write_text(json.dumps({**config, "auth": {"path": auth} if auth else None}))
+    (folder / "langgraph.json").write_text(
+        json.dumps({**config, "auth": {"path": auth} if auth else None})
+    )
     with System("Hawser") as system, socket.socket() as database:
-        database.bind(("127.0.0.1", 0))  # It refuses connections, so that no test reaches a real PostgreSQL.
+        database.bind(
+            ("127.0.0.1", 0)
+        )  # It refuses connections, so that no test reaches a real PostgreSQL.
         system.env["DATABASE_URL"] = f"postgresql://none@127.0.0.1:{database.getsockname()[1]}/none"
         system.start_hawser()
         program, port = Path(__file__).resolve().with_name("mock_model.py"), free_port()
-        system.start(sys.executable, program, "serve", f"--config={folder}/langgraph.json", f"--port={port}", server=True)
+        system.start(
+            sys.executable,
+            program,
+            "serve",
+            f"--config={folder}/langgraph.json",
+            f"--port={port}",
+            server=True,
+        )
         system.wait_for_url(f"http://127.0.0.1:{port}/ok")
         yield {**system.env, "SERVER_URL": f"http://127.0.0.1:{port}"}
 
@@ -157,12 +190,29 @@ def run(folder: Path, auth: str, *selection: str) -> dict[str, str]:
     report = folder / "report.xml"
     report.unlink(missing_ok=True)
     # The conftest files only serve unit tests, or skip the tests of auth unless a route of Aegra exists.
-    options = ["-q", "--tb=short", "--no-summary", "--show-capture=no", "--timeout=120", "--noconftest"]
+    options = [
+        "-q",
+        "--tb=short",
+        "--no-summary",
+        "--show-capture=no",
+        "--timeout=120",
+        "--noconftest",
+    ]
     options += [f"--junitxml={report}", *(f"--ignore={path}" for path in NOT_RUN)]
     with serving(folder, auth) as env:
-        subprocess.run([sys.executable, "-m", "pytest", *options, *selection], cwd=folder / "tests/e2e", env=env, check=False)
+        subprocess.run(
+            [sys.executable, "-m", "pytest", *options, *selection],
+            cwd=folder / "tests/e2e",
+            env=env,
+            check=False,
+        )
     cases = ElementTree.parse(report).iter("testcase")
-    return {f"{case.get('classname')}.{case.get('name')}": "".join(f"{each.tag}: {each.text}" for each in case) for case in cases}
+    return {
+        f"{case.get('classname')}.{case.get('name')}": "".join(
+            f"{each.tag}: {each.text}" for each in case
+        )
+        for case in cases
+    }
 
 
 def main() -> None:

@@ -18,7 +18,9 @@ from hawserdb.dev import binary
 def command(hawser: testing.Server, *args: str) -> None:
     host, _, port = hawser.url.removeprefix("http://").partition(":")
     endpoint = f"{host}:{int(port) - testing.PORTS}"
-    subprocess.run([binary(), *args, "--endpoints", endpoint, "--timeout", "60s"], check=True, timeout=120)
+    subprocess.run(
+        [binary(), *args, "--endpoints", endpoint, "--timeout", "60s"], check=True, timeout=120
+    )
 
 
 def fork(hawser: testing.Server, name: str, to: str) -> None:
@@ -54,7 +56,10 @@ def unchanged(hawser: testing.Server, prefix: str):
     """Fail if the block saves, creates or deletes an agent below a prefix, or removes a version."""
 
     def versions():
-        return {agent.name: [v.number for v in hawser.agent(agent.name).versions()] for agent in hawser.agents(prefix)}
+        return {
+            agent.name: [v.number for v in hawser.agent(agent.name).versions()]
+            for agent in hawser.agents(prefix)
+        }
 
     before = versions()
     assert before

@@ -49,9 +49,18 @@ def supervisor(saver: HawserSaver, folder: pathlib.Path, dies: str = "", **optio
 
         return work
 
-    subagent = StateGraph(State).add_sequence([(name, node(name)) for name in ("search", "read")]).add_edge(START, "search")
+    subagent = (
+        StateGraph(State)
+        .add_sequence([(name, node(name)) for name in ("search", "read")])
+        .add_edge(START, "search")
+    )
     nodes = [("plan", node("plan")), ("research", subagent.compile()), ("send", node("send"))]
-    return StateGraph(State).add_sequence(nodes).add_edge(START, "plan").compile(checkpointer=saver, **options)
+    return (
+        StateGraph(State)
+        .add_sequence(nodes)
+        .add_edge(START, "plan")
+        .compile(checkpointer=saver, **options)
+    )
 
 
 def calls(folder: pathlib.Path, thread: str) -> list[str]:
@@ -59,7 +68,14 @@ def calls(folder: pathlib.Path, thread: str) -> list[str]:
     return [line.split()[0] for line in (folder / thread).read_text().splitlines()]
 
 
-def crash(url: str, prefix: str, folder: pathlib.Path, thread: str, how: str = "sync", name: str | None = None) -> None:
+def crash(
+    url: str,
+    prefix: str,
+    folder: pathlib.Path,
+    thread: str,
+    how: str = "sync",
+    name: str | None = None,
+) -> None:
     """Run a thread until the process dies."""
     saver = HawserSaver(Hawser(url), prefix=prefix, writers="one" if how == "one" else "any")
     graph, config = supervisor(saver, folder, thread, name=name), at(thread, user="anna")
@@ -89,7 +105,10 @@ def stop_in_every_way(url: str, prefix: str, folder: pathlib.Path) -> None:
             graph.invoke({"rounds": 0}, {**at(thread), "recursion_limit": limit})
         except (ValueError, RecursionError):
             continue
-    closed, unread = (graph.stream({"rounds": 0}, at(thread), durability="sync") for thread in ("closed", "unread"))
+    closed, unread = (
+        graph.stream({"rounds": 0}, at(thread), durability="sync")
+        for thread in ("closed", "unread")
+    )
     next(closed), next(unread)
     closed.close()
     until(lambda: saver.hawser.agent(f"{prefix}/unread").show().version.labels.get("status"))
@@ -98,6 +117,8 @@ def stop_in_every_way(url: str, prefix: str, folder: pathlib.Path) -> None:
 
 def resume_forever(url: str, prefix: str, folder: pathlib.Path, dies: str) -> None:
     """Resume threads until the process dies."""
-    saver = HawserSaver(Hawser(url), prefix=prefix, ttl=8)  # a claim that expires on a busy machine would use up an attempt
+    saver = HawserSaver(
+        Hawser(url), prefix=prefix, ttl=8
+    )  # a claim that expires on a busy machine would use up an attempt
     saver.resume(supervisor(saver, folder, dies))
     time.sleep(600)

@@ -22,9 +22,13 @@ def postgres(folder: str) -> Iterator[str]:
         subprocess.run(["chown", "postgres", folder], check=True)
         user = ["runuser", "-u", "postgres", "--"]
     options = ["--username=bench", "--auth=trust", "--no-locale", "--encoding=UTF8", "--no-sync"]
-    subprocess.run([*user, f"{programs}/initdb", "-D", data, *options], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [*user, f"{programs}/initdb", "-D", data, *options], check=True, stdout=subprocess.DEVNULL
+    )
     command = [*user, f"{programs}/pg_ctl", "-D", data, "-w", "-l", f"{folder}/log"]
-    subprocess.run([*command, "-o", f"-h '' -k {folder}", "start"], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [*command, "-o", f"-h '' -k {folder}", "start"], check=True, stdout=subprocess.DEVNULL
+    )
     try:
         yield f"postgresql://bench@/postgres?host={folder}"
     finally:

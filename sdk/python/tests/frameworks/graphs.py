@@ -51,22 +51,34 @@ def crew(saver: BaseCheckpointSaver[Any]) -> Any:
     outer.add_node("search", search)
     outer.add_node("writer", inner.compile())
     outer.add_edge(START, "plan")
-    outer.add_conditional_edges("plan", lambda _: [Send("search", "ropes"), Send("search", "knots")], ["search"])
+    outer.add_conditional_edges(
+        "plan", lambda _: [Send("search", "ropes"), Send("search", "knots")], ["search"]
+    )
     outer.add_edge("search", "writer")
     outer.add_edge("writer", END)
     return outer.compile(checkpointer=saver)
 
 
-def echo(saver: BaseCheckpointSaver[Any], node: Any = None, channel: str = "messages", **more: Any) -> Any:
+def echo(
+    saver: BaseCheckpointSaver[Any], node: Any = None, channel: str = "messages", **more: Any
+) -> Any:
     """Return a graph of one node, which by default appends "answer" to a channel."""
-    builder = StateGraph(State).add_node("node", node or (lambda _: {channel: ["answer"]})).add_edge(START, "node")
+    builder = (
+        StateGraph(State)
+        .add_node("node", node or (lambda _: {channel: ["answer"]}))
+        .add_edge(START, "node")
+    )
     return builder.compile(checkpointer=saver, **more)
 
 
 def remembering(saver: BaseCheckpointSaver[Any]) -> Any:
     """Return a graph whose subgraph has a memory of its own."""
     return echo(
-        saver, StateGraph(State).add_node("x", lambda _: {"messages": ["x"]}).add_edge(START, "x").compile(checkpointer=True)
+        saver,
+        StateGraph(State)
+        .add_node("x", lambda _: {"messages": ["x"]})
+        .add_edge(START, "x")
+        .compile(checkpointer=True),
     )
 
 
@@ -104,7 +116,9 @@ def story(saver: BaseCheckpointSaver[Any], durability: str) -> list[Any]:
     past = [s for s in graph.get_state_history(where) if s.next == ("writer",)][-1]
     run(None, past.config)
     run(Command(resume="no"))
-    changed = graph.update_state(where, {"messages": ["by hand"], "log": ["by hand"]}, as_node="search")
+    changed = graph.update_state(
+        where, {"messages": ["by hand"], "log": ["by hand"]}, as_node="search"
+    )
     run(None, changed)
     run(Command(resume="perhaps"))
     graph.update_state(past.config, None, as_node="__copy__")

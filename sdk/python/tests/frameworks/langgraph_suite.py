@@ -17,7 +17,9 @@ new_id = uuid.uuid4  # some tests replace uuid4 with a fixed sequence
 
 
 def pytest_collection_modifyitems(config, items):
-    config.hook.pytest_deselected(items=[item for item in items if not FIXTURES & set(item.fixturenames)])
+    config.hook.pytest_deselected(
+        items=[item for item in items if not FIXTURES & set(item.fixturenames)]
+    )
     items[:] = [item for item in items if FIXTURES & set(item.fixturenames)]
 
 
@@ -59,7 +61,9 @@ def durability(request):
 
 @pytest.fixture
 def deterministic_uuids(mocker):
-    return mocker.patch("uuid.uuid4", side_effect=(uuid.UUID(int=n, version=4) for n in itertools.count()))
+    return mocker.patch(
+        "uuid.uuid4", side_effect=(uuid.UUID(int=n, version=4) for n in itertools.count())
+    )
 
 
 @pytest.fixture

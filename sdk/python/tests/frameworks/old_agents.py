@@ -39,9 +39,19 @@ async def with_openai(run: durable.AsyncRun) -> list[str]:
     note = agents.CustomTool("note", "Note.", lambda context, text: "noted")
     noting = ResponseCustomToolCall(type="custom_tool_call", call_id="n", name="note", input="this")
     inner = ScriptedModel([[function_call("look", {}, call_id="l")], [assistant_message("seen")]])
-    scout = agents.Agent(name="scout", model=inner, tools=[agents.function_tool(look)]).as_tool("scout", "Scout.")
-    model = ScriptedModel([[noting], [function_call("scout", {"input": "go"}, call_id="s")], [assistant_message("done")]])
-    result = await run_agent(run, agents.Agent(name="boss", model=model, tools=[note, scout]), "Go!")
+    scout = agents.Agent(name="scout", model=inner, tools=[agents.function_tool(look)]).as_tool(
+        "scout", "Scout."
+    )
+    model = ScriptedModel(
+        [
+            [noting],
+            [function_call("scout", {"input": "go"}, call_id="s")],
+            [assistant_message("done")],
+        ]
+    )
+    result = await run_agent(
+        run, agents.Agent(name="boss", model=model, tools=[note, scout]), "Go!"
+    )
     made.extend("answer" for _ in model.calls)
     return [result.final_output, await run.ask("Good?")]
 
@@ -51,11 +61,23 @@ async def with_pydantic_ai(run: durable.AsyncRun) -> list[str]:
     def answer(messages: list[Any], info: Any) -> pydantic_ai.ModelResponse:
         made.append("answer")
         return pydantic_ai.ModelResponse(
-            [pydantic_ai.TextPart("done") if messages[1:] else pydantic_ai.ToolCallPart("look", {}, "l")]
+            [
+                pydantic_ai.TextPart("done")
+                if messages[1:]
+                else pydantic_ai.ToolCallPart("look", {}, "l")
+            ]
         )
 
-    agent = pydantic_ai.Agent(FunctionModel(answer), name="boss", tools=[look], capabilities=[ProcessHistory(lambda found: found)])
-    return [(await agent.run("Go!", capabilities=[HawserDurability(run)])).output, await run.ask("Good?")]
+    agent = pydantic_ai.Agent(
+        FunctionModel(answer),
+        name="boss",
+        tools=[look],
+        capabilities=[ProcessHistory(lambda found: found)],
+    )
+    return [
+        (await agent.run("Go!", capabilities=[HawserDurability(run)])).output,
+        await run.ask("Good?"),
+    ]
 
 
 @durable.workflow
@@ -64,11 +86,18 @@ async def with_a_hook(run: durable.AsyncRun) -> list[str]:
         made.append("answer")
         return pydantic_ai.ModelResponse([pydantic_ai.TextPart("do")])
 
-    async def finish(context: Any, *, request_context: Any, response: Any) -> pydantic_ai.ModelResponse:
+    async def finish(
+        context: Any, *, request_context: Any, response: Any
+    ) -> pydantic_ai.ModelResponse:
         return pydantic_ai.ModelResponse([pydantic_ai.TextPart(response.text + "ne")])
 
-    agent = pydantic_ai.Agent(FunctionModel(answer), name="boss", capabilities=[Hooks(after_model_request=finish)])
-    return [(await agent.run("Go!", capabilities=[HawserDurability(run)])).output, await run.ask("Good?")]
+    agent = pydantic_ai.Agent(
+        FunctionModel(answer), name="boss", capabilities=[Hooks(after_model_request=finish)]
+    )
+    return [
+        (await agent.run("Go!", capabilities=[HawserDurability(run)])).output,
+        await run.ask("Good?"),
+    ]
 
 
 class Listed(FakeMessagesListChatModel):
@@ -78,7 +107,14 @@ class Listed(FakeMessagesListChatModel):
 
 @durable.workflow
 def with_langchain(run: durable.Run) -> list[str]:
-    model = Listed(responses=[AIMessage("", tool_calls=[{"name": "look", "args": {}, "id": "l"}]), AIMessage("done")])
-    summarize = SummarizationMiddleware(Listed(responses=[AIMessage("short")]), trigger=("messages", 3), keep=("messages", 2))
+    model = Listed(
+        responses=[
+            AIMessage("", tool_calls=[{"name": "look", "args": {}, "id": "l"}]),
+            AIMessage("done"),
+        ]
+    )
+    summarize = SummarizationMiddleware(
+        Listed(responses=[AIMessage("short")]), trigger=("messages", 3), keep=("messages", 2)
+    )
     agent: Any = create_agent(model, [tool(look)], middleware=[summarize, HawserMiddleware(run)])
     return [agent.invoke({"messages": ["Go!"]})["messages"][-1].content, run.ask("Good?")]

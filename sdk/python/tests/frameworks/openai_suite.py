@@ -24,7 +24,9 @@ HAWSER = Hawser()
 
 class Session(HawserSession):
     def __init__(self, session_id: str, db_path: Any = None, **more: Any) -> None:
-        super().__init__(session_id, HAWSER, prefix=f"suite{db_path or secrets.token_hex(8)}", **more)
+        super().__init__(
+            session_id, HAWSER, prefix=f"suite{db_path or secrets.token_hex(8)}", **more
+        )
 
     def close(self) -> None:
         pass
@@ -43,5 +45,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[Any]) -> No
 def pytest_pyfunc_call(pyfuncitem: Any) -> bool | None:
     if not inspect.iscoroutinefunction(pyfuncitem.obj):
         return None
-    asyncio.run(pyfuncitem.obj(**{name: pyfuncitem.funcargs[name] for name in pyfuncitem._fixtureinfo.argnames}))
+    asyncio.run(
+        pyfuncitem.obj(
+            **{name: pyfuncitem.funcargs[name] for name in pyfuncitem._fixtureinfo.argnames}
+        )
+    )
     return True

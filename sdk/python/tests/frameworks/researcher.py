@@ -24,12 +24,17 @@ run_id: contextvars.ContextVar[str] = contextvars.ContextVar("run_id")
 class Scripted(Model):
     """Runs two searches in parallel, publishes, and reports the results."""
 
-    async def get_response(self, system_instructions: Any, input: Any, *_: Any, **__: Any) -> ModelResponse:  # noqa: A002
+    async def get_response(
+        self, system_instructions: Any, input: Any, *_: Any, **__: Any  # noqa: A002
+    ) -> ModelResponse:  # noqa: A002, RUF100
         found = [item["output"] for item in input if item.get("type") == "function_call_output"]
         number = {0: 1, 2: 2, 3: 3}[len(found)]
         await asyncio.to_thread(call, quote(f"{run_id.get()}/researcher: answer {number}"))
         output = {
-            1: [function_call("search", {"topic": topic}, call_id=topic) for topic in ("ropes", "knots")],
+            1: [
+                function_call("search", {"topic": topic}, call_id=topic)
+                for topic in ("ropes", "knots")
+            ],
             2: [function_call("publish", {}, call_id="p1")],
             3: [assistant_message(f"found {', '.join(found)}")],
         }[number]
@@ -57,5 +62,7 @@ async def research(run: durable.AsyncRun) -> Any:
     """Run the agent."""
     run_id.set(run.id)
     agent = Agent(name="researcher", model=Scripted(), tools=[search, publish])
-    result = await run_agent(run, agent, "What is a hawser?", run_config=RunConfig(tracing_disabled=True))
+    result = await run_agent(
+        run, agent, "What is a hawser?", run_config=RunConfig(tracing_disabled=True)
+    )
     return result.final_output

@@ -36,7 +36,12 @@ class Scripted(BaseChatModel):
         number = {0: 1, 2: 2, 3: 3}[len(found)]
         call(quote(f"{self.run}/researcher: answer {number}"))
         message = {
-            1: AIMessage("", tool_calls=[{"name": "search", "args": {"topic": t}, "id": t} for t in ("ropes", "knots")]),
+            1: AIMessage(
+                "",
+                tool_calls=[
+                    {"name": "search", "args": {"topic": t}, "id": t} for t in ("ropes", "knots")
+                ],
+            ),
             2: AIMessage("", tool_calls=[{"name": "publish", "args": {}, "id": "p1"}]),
             3: AIMessage(f"found {', '.join(found)}"),
         }[number]

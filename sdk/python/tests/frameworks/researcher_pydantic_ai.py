@@ -19,9 +19,16 @@ from hawserdb.pydantic_ai import HawserDurability
 
 async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
     """Run two searches in parallel, publish, and report the results."""
-    found = [str(part.content) for message in messages for part in message.parts if part.part_kind == "tool-return"]
+    found = [
+        str(part.content)
+        for message in messages
+        for part in message.parts
+        if part.part_kind == "tool-return"
+    ]
     number = {0: 1, 2: 2, 3: 3}[len(found)]
-    await asyncio.to_thread(call, quote(f"{(info.instructions or '').strip()}/researcher: answer {number}"))
+    await asyncio.to_thread(
+        call, quote(f"{(info.instructions or '').strip()}/researcher: answer {number}")
+    )
     return ModelResponse(
         {
             1: [ToolCallPart("search", {"topic": topic}, topic) for topic in ("ropes", "knots")],

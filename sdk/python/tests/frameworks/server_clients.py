@@ -13,7 +13,9 @@ from server_project import State, chat, sequence
 
 
 def hand_off(_: State):
-    return Command(graph=Command.PARENT, goto="billing", update={"messages": [AIMessage("one moment")]})
+    return Command(
+        graph=Command.PARENT, goto="billing", update={"messages": [AIMessage("one moment")]}
+    )
 
 
 @tool
@@ -23,7 +25,12 @@ async def delegate(text: str) -> str:
 
 
 def call_tool(state: State):
-    call = {"type": "tool_call", "id": "call-1", "name": "delegate", "args": {"text": state["messages"][-1].text}}
+    call = {
+        "type": "tool_call",
+        "id": "call-1",
+        "name": "delegate",
+        "args": {"text": state["messages"][-1].text},
+    }
     return Command(goto=Send("tools", [call]))
 
 

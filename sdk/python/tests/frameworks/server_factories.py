@@ -51,22 +51,34 @@ def one_node(node, state=State, **options):
 @contextlib.asynccontextmanager
 async def typed(server: ServerRuntime[Settings]):
     region = server.execution_runtime and server.execution_runtime.context.region
-    yield one_node(lambda _, runtime: {"seen": [region, runtime.context.region]}, context_schema=Settings)
+    yield one_node(
+        lambda _, runtime: {"seen": [region, runtime.context.region]}, context_schema=Settings
+    )
 
 
 def configured(cfg):
     """Binds its config to a graph and to a subgraph, and returns only the length of the secret."""
     given = cfg["configurable"]
     cfg["recursion_limit"] = 77
-    seen = {"model": len(given.get("model", "")), "is_run": given["__is_for_execution__"], "user": given["user_id"]}
-    inner = one_node(lambda _, config: {"seen": {**seen, "limit": config["recursion_limit"]}}).with_config(cfg)
-    return one_node(RunnableLambda(lambda state, config: inner.invoke(state, config))).with_config(cfg)
+    seen = {
+        "model": len(given.get("model", "")),
+        "is_run": given["__is_for_execution__"],
+        "user": given["user_id"],
+    }
+    inner = one_node(
+        lambda _, config: {"seen": {**seen, "limit": config["recursion_limit"]}}
+    ).with_config(cfg)
+    return one_node(RunnableLambda(lambda state, config: inner.invoke(state, config))).with_config(
+        cfg
+    )
 
 
 def with_store():
     item = get_store().get(("settings",), "tone")
     assert get_config().get("configurable")["graph_id"] == "with_store"
-    own = one_node(lambda _, runtime: {"seen": type(runtime.store).__name__}).copy({"store": InMemoryStore()})
+    own = one_node(lambda _, runtime: {"seen": type(runtime.store).__name__}).copy(
+        {"store": InMemoryStore()}
+    )
     inner_store = own.invoke({})["seen"]
     return one_node(lambda _: {"seen": [item.value, inner_store]})
 
@@ -76,7 +88,10 @@ async def by_thread(config):
     calls["by_thread"] += 1
     thread = config["configurable"]["thread_id"]
     if thread.startswith("f"):
-        return one_node(lambda _: {"notes": [thread]}, TypedDict("Notes", {"notes": Annotated[list, operator.add]}))
+        return one_node(
+            lambda _: {"notes": [thread]},
+            TypedDict("Notes", {"notes": Annotated[list, operator.add]}),
+        )
     return one_node(lambda _: {"seen": interrupt("why?") if thread.startswith("e") else thread})
 
 
@@ -85,7 +100,11 @@ async def embed(texts):
     return [[float("tea" in text), float("ski" in text)] for text in texts]
 
 
-search = one_node(lambda _, runtime: {"seen": [runtime.store.search(("facts",), query="ski", limit=1)[0].key, len(loops)]})
+search = one_node(
+    lambda _, runtime: {
+        "seen": [runtime.store.search(("facts",), query="ski", limit=1)[0].key, len(loops)]
+    }
+)
 models = one_node(lambda state: {"seen": type(state.get("plan")).__name__, "plan": Plan(days=3)})
 auth = Auth()
 

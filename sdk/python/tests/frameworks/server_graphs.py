@@ -67,18 +67,34 @@ nested = sequence(Order, ("inner", draft.compile()))
 remembering = sequence(Order, ("inner", draft.compile(checkpointer=True)))
 deep = sequence(Order, ("middle", nested.compile()))
 parallel = sequence(
-    Order, ("inner", sequence(Order, write, approve).add_node("other", approve).add_edge("write", "other").compile())
+    Order,
+    (
+        "inner",
+        sequence(Order, write, approve)
+        .add_node("other", approve)
+        .add_edge("write", "other")
+        .compile(),
+    ),
 )
 subagent = draft.compile()
-delegating = sequence(Order, ("delegate", lambda state: {} if state.get("draft") == "harmless" else subagent.invoke({})))
+delegating = sequence(
+    Order,
+    ("delegate", lambda state: {} if state.get("draft") == "harmless" else subagent.invoke({})),
+)
 amount = sequence(Order, ask_amount)
 nested_amount = sequence(Order, ("inner", amount.compile()))
-three = sequence(Order, ask_three_times).add_node("other", lambda _: {"name": interrupt("name?")}).set_entry_point("other")
+three = (
+    sequence(Order, ask_three_times)
+    .add_node("other", lambda _: {"name": interrupt("name?")})
+    .set_entry_point("other")
+)
 interview = sequence(Order, write, ask_three_times)
 nested_interview = sequence(Order, ("inner", interview.compile()))
 handoff = sequence(Order, ("inner", sequence(Order, hand_over).compile()))
 helper = sequence(Order, write).compile(checkpointer=False)
-without_checkpoints = sequence(Order, ("sync", lambda state: helper.invoke(state)), ("async", helper))
+without_checkpoints = sequence(
+    Order, ("sync", lambda state: helper.invoke(state)), ("async", helper)
+)
 
 
 class Trip(BaseModel):
@@ -90,11 +106,17 @@ def plan(state: Trip):
     text = state.messages[-1].text
     if text.startswith("ask"):
         interrupt("sure?")
-    return {"messages": [("ai", "planned")], **({"budget": "plenty"} if text.endswith("bad result") else {})}
+    return {
+        "messages": [("ai", "planned")],
+        **({"budget": "plenty"} if text.endswith("bad result") else {}),
+    }
 
 
 def book(state: Trip):
-    return {"messages": [("ai", "booked")], **({"budget": "plenty"} if state.messages[-2].text == "bad end" else {})}
+    return {
+        "messages": [("ai", "booked")],
+        **({"budget": "plenty"} if state.messages[-2].text == "bad end" else {}),
+    }
 
 
 class Untyped(TypedDict):
@@ -103,7 +125,9 @@ class Untyped(TypedDict):
 
 
 trip = sequence(Trip, plan, book)
-routed = StateGraph(Trip).add_node(plan).add_node(book).set_conditional_entry_point(lambda _: "plan")
+routed = (
+    StateGraph(Trip).add_node(plan).add_node(book).set_conditional_entry_point(lambda _: "plan")
+)
 routed.add_conditional_edges("plan", lambda _: "book")
 nested_trip = sequence(Untyped, ("inner", trip.compile()))
 remembered_trip = sequence(Untyped, ("inner", trip.compile(checkpointer=True)))
@@ -133,7 +157,9 @@ async def fail_in_a_task(state: Order):
 
 
 sync_exit = sequence(Order, fail)
-async_exit = sequence(Order, fail_in_a_task).add_node("other", lambda _: {}).set_entry_point("other")
+async_exit = (
+    sequence(Order, fail_in_a_task).add_node("other", lambda _: {}).set_entry_point("other")
+)
 edge_exit = sequence(Order, write).add_conditional_edges("write", lambda state: fail(state) and END)
 
 

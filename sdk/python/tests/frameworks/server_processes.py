@@ -20,9 +20,25 @@ from wait import until
 
 import hawserdb
 
-NAMES = ("chat", "approval", "nested", "deep", "blocking", "crowd", "flood", "memory", "pair", "factory", "research", "edited")
+NAMES = (
+    "chat",
+    "approval",
+    "nested",
+    "deep",
+    "blocking",
+    "crowd",
+    "flood",
+    "memory",
+    "pair",
+    "factory",
+    "research",
+    "edited",
+)
 GRAPHS = {name: f"server_project:{name}" for name in NAMES}
-PATH = os.pathsep.join(str(path.resolve()) for path in (pathlib.Path(hawserdb.__file__).parents[1], pathlib.Path(__file__).parent))
+PATH = os.pathsep.join(
+    str(path.resolve())
+    for path in (pathlib.Path(hawserdb.__file__).parents[1], pathlib.Path(__file__).parent)
+)
 TIMEOUT = 120
 
 
@@ -33,7 +49,9 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.folder, self.env = folder, {**os.environ, "PYTHONPATH": PATH, "HAWSER_URL": ""}
         if node:
-            self.hawser = self.enter_context(hawserdb.Hawser(node.url, namespace=f"server-{uuid.uuid4().hex[:8]}"))
+            self.hawser = self.enter_context(
+                hawserdb.Hawser(node.url, namespace=f"server-{uuid.uuid4().hex[:8]}")
+            )
             self.env.update(HAWSER_URL=node.url, HAWSER_NAMESPACE=self.hawser.namespace)
         (folder / "langgraph.json").write_text(json.dumps({"graphs": GRAPHS, **config}))
 
@@ -41,7 +59,9 @@ class Deployment(contextlib.ExitStack):
         log = self.folder / f"{uuid.uuid4()}.log"
         command = [sys.executable, "-m", "hawserdb.langgraph", "serve", "--port", "0", *flags]
         with log.open("w") as file:
-            process = self.enter_context(subprocess.Popen(command, cwd=self.folder, env=self.env, stdout=file, stderr=file))
+            process = self.enter_context(
+                subprocess.Popen(command, cwd=self.folder, env=self.env, stdout=file, stderr=file)
+            )
         self.callback(process.kill)
         process.log = log
         return process
@@ -58,7 +78,9 @@ class Deployment(contextlib.ExitStack):
         return process
 
     def client(self, process, **headers):
-        return self.enter_context(get_sync_client(url=process.url, api_key=None, headers=headers, timeout=TIMEOUT))
+        return self.enter_context(
+            get_sync_client(url=process.url, api_key=None, headers=headers, timeout=TIMEOUT)
+        )
 
     def hold(self, suffix=""):
         return Hold(self.folder, suffix)
@@ -86,7 +108,10 @@ def say(text):
 
 def texts(values):
     contents = (message["content"] for message in values["messages"])
-    return [each if isinstance(each, str) else "".join(block["text"] for block in each) for each in contents]
+    return [
+        each if isinstance(each, str) else "".join(block["text"] for block in each)
+        for each in contents
+    ]
 
 
 def turns(*said):
@@ -94,7 +119,9 @@ def turns(*said):
 
 
 def command(server, thread, method, **params):
-    return server.http.post(f"/threads/{thread}/commands", json={"id": 1, "method": method, "params": params})
+    return server.http.post(
+        f"/threads/{thread}/commands", json={"id": 1, "method": method, "params": params}
+    )
 
 
 def subscribe(server, thread, **options):
@@ -107,5 +134,9 @@ def subscribe(server, thread, **options):
             if line.startswith("data: "):
                 event = json.loads(line.removeprefix("data: "))
                 yield (event := event | event["params"])
-                if event["method"] == "lifecycle" and not event["namespace"] and event["data"]["event"] != "running":
+                if (
+                    event["method"] == "lifecycle"
+                    and not event["namespace"]
+                    and event["data"]["event"] != "running"
+                ):
                     return

@@ -242,10 +242,21 @@ class Delegate(BaseChatModel):
         return self
 
     def _generate(self, messages, *_, **__):
-        unanswered = itertools.takewhile(lambda message: message.type == "human", reversed(messages))  # includes notifications
-        verb, _, text = next((each.text for each in unanswered if each.text.startswith(("start ", "check "))), "").partition(" ")
-        args = {"start": {"description": text, "subagent_type": "helper"}, "check": {"task_id": text}}.get(verb)
-        calls = [{"name": f"{verb}_async_task", "args": args, "id": f"call-{len(messages)}"}] if args else []
+        unanswered = itertools.takewhile(
+            lambda message: message.type == "human", reversed(messages)
+        )  # includes notifications
+        verb, _, text = next(
+            (each.text for each in unanswered if each.text.startswith(("start ", "check "))), ""
+        ).partition(" ")
+        args = {
+            "start": {"description": text, "subagent_type": "helper"},
+            "check": {"task_id": text},
+        }.get(verb)
+        calls = (
+            [{"name": f"{verb}_async_task", "args": args, "id": f"call-{len(messages)}"}]
+            if args
+            else []
+        )
         return ChatResult(generations=[ChatGeneration(message=AIMessage("ok", tool_calls=calls))])
 
 
@@ -256,7 +267,9 @@ def factory(config):
 def deep():
     from deepagents import create_deep_agent
 
-    return create_deep_agent(Delegate(), subagents=[{"name": "helper", "description": "Helps.", "graph_id": "chat"}])
+    return create_deep_agent(
+        Delegate(), subagents=[{"name": "helper", "description": "Helps.", "graph_id": "chat"}]
+    )
 
 
 auth = Auth()

@@ -30,17 +30,30 @@ def confirm(_):
 
 mail = sequence(MessagesState, confirm)
 transfer = sequence(Order, write, pay)
-draft, nested, trip, nested_trip = server_graphs.draft, server_graphs.nested, server_graphs.trip, server_graphs.nested_trip
+draft, nested, trip, nested_trip = (
+    server_graphs.draft,
+    server_graphs.nested,
+    server_graphs.trip,
+    server_graphs.nested_trip,
+)
 
 
 def trip_with(channel):
     """Return the graph ``trip`` with another channel for its messages."""
     state = create_model("Trip", messages=(Annotated[list, channel], []), budget=(int, 0))
-    return sequence(state, ("plan", lambda trip: server_graphs.plan(trip)), ("book", lambda trip: server_graphs.book(trip)))
+    return sequence(
+        state,
+        ("plan", lambda trip: server_graphs.plan(trip)),
+        ("book", lambda trip: server_graphs.book(trip)),
+    )
 
 
-delta_trip = trip_with(DeltaChannel(lambda messages, writes: functools.reduce(add_messages, writes, messages)))
-transcript_trip = trip_with(getattr(channels, "TranscriptChannel", add_messages))  # LangGraph 1.2 has no transcripts
+delta_trip = trip_with(
+    DeltaChannel(lambda messages, writes: functools.reduce(add_messages, writes, messages))
+)
+transcript_trip = trip_with(
+    getattr(channels, "TranscriptChannel", add_messages)
+)  # LangGraph 1.2 has no transcripts
 
 
 class Session(TypedDict, total=False):
@@ -58,8 +71,14 @@ async def fail_once(state: Session, config):
     """End the first attempt of a run, as the loss of the cluster does, after the other tasks of the step have saved."""
     if (path := pathlib.Path(f"failed-{state['name']}")).exists():
         return
-    saver, thread = config["configurable"]["__pregel_checkpointer"], {"configurable": {"thread_id": state["name"]}}
-    while config["metadata"]["langgraph_node"] == "sibling" and not (await saver.aget_tuple(thread)).pending_writes:
+    saver, thread = (
+        config["configurable"]["__pregel_checkpointer"],
+        {"configurable": {"thread_id": state["name"]}},
+    )
+    while (
+        config["metadata"]["langgraph_node"] == "sibling"
+        and not (await saver.aget_tuple(thread)).pending_writes
+    ):
         await asyncio.sleep(0.02)
     path.touch()
     raise Unavailable("the cluster is down")
@@ -79,7 +98,11 @@ async def catch_errors(state: Session):
 
 
 session = sequence(Session, open_session, fail_once, use_session)
-parallel_session = sequence(Session, open_session, use_session).add_node("sibling", fail_once).set_entry_point("sibling")
+parallel_session = (
+    sequence(Session, open_session, use_session)
+    .add_node("sibling", fail_once)
+    .set_entry_point("sibling")
+)
 subgraph = session.compile()
 nested_session = sequence(Session, catch_errors)
 sent_session = sequence(Session, open_session).add_node(fail_once)
@@ -97,7 +120,9 @@ class Visible(TypedDict, total=False):
     seen: Annotated[list, operator.add]
 
 
-private_session = StateGraph(Session, output_schema=Visible).add_sequence([open_session, use_session])
+private_session = StateGraph(Session, output_schema=Visible).add_sequence(
+    [open_session, use_session]
+)
 subagent = private_session.set_entry_point("open_session").compile()
 
 
@@ -139,4 +164,8 @@ async def wait(state: Session):
 
 slow = sequence(Order, hold)
 held_session = sequence(Session, open_session, wait, report)
-held_send = sequence(Session, wait).add_node(report).add_conditional_edges("wait", lambda _: Send("report", {"value": "walrus"}))
+held_send = (
+    sequence(Session, wait)
+    .add_node(report)
+    .add_conditional_edges("wait", lambda _: Send("report", {"value": "walrus"}))
+)

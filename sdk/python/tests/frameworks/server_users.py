@@ -31,7 +31,12 @@ async def authenticate(authorization):
     """The header is "NAME" or "NAME FIELD". The handlers identify the owner by that field."""
     assert authorization
     name, _, field = authorization.partition(" ")
-    return {"identity": name, "by": field or "identity", "object": ObjectId(name), "uuid": uuid.uuid5(uuid.NAMESPACE_DNS, name)}
+    return {
+        "identity": name,
+        "by": field or "identity",
+        "object": ObjectId(name),
+        "uuid": uuid.uuid5(uuid.NAMESPACE_DNS, name),
+    }
 
 
 def owner_of(ctx):
@@ -91,7 +96,11 @@ def one_node(node):
     return StateGraph(State).add_node("node", node).set_entry_point("node")
 
 
-sync_memory, blocking_memory, async_memory = one_node(use_store), one_node(block_the_loop), one_node(search)
+sync_memory, blocking_memory, async_memory = (
+    one_node(use_store),
+    one_node(block_the_loop),
+    one_node(search),
+)
 echo = one_node(lambda state: {"messages": [("ai", "noted")]})
 
 
@@ -103,9 +112,13 @@ async def lifespan(_):
 
 
 async def create_thread(request):
-    client = get_client(headers={"Authorization": name} if (name := request.query_params.get("as")) else None)
+    client = get_client(
+        headers={"Authorization": name} if (name := request.query_params.get("as")) else None
+    )
     thread = await client.threads.create()
-    return JSONResponse({"owner": thread["metadata"]["owner"], "warm": request.state.warm["found"]["keys"]})
+    return JSONResponse(
+        {"owner": thread["metadata"]["owner"], "warm": request.state.warm["found"]["keys"]}
+    )
 
 
 async def link(request):

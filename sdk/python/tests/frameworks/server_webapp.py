@@ -32,7 +32,13 @@ def digest(text):
 
 def note_headers(_: State, config):
     """Return digests, so that a test can search the stored data for the headers' values."""
-    return {"answers": {name: digest(config["configurable"][name]) for name in WATCHED if name in config["configurable"]}}
+    return {
+        "answers": {
+            name: digest(config["configurable"][name])
+            for name in WATCHED
+            if name in config["configurable"]
+        }
+    }
 
 
 headers = sequence(reply, ("inner", sequence(note_headers).compile(checkpointer=True)))
@@ -40,7 +46,9 @@ headers = sequence(reply, ("inner", sequence(note_headers).compile(checkpointer=
 
 async def call_remotely(state: State, config):
     configurable = {**config["configurable"], "thread_id": str(uuid.uuid4())}
-    return await RemoteGraph("headers", client=get_client()).ainvoke(state, {**config, "configurable": configurable})
+    return await RemoteGraph("headers", client=get_client()).ainvoke(
+        state, {**config, "configurable": configurable}
+    )
 
 
 remote = sequence(call_remotely)
@@ -78,13 +86,18 @@ async def lifespan(_):
 
 
 api, router = FastAPI(lifespan=lifespan), APIRouter()
-api.add_middleware(CORSMiddleware, allow_origins=["https://app.example"], allow_methods=["*"], allow_headers=["*"])
+api.add_middleware(
+    CORSMiddleware, allow_origins=["https://app.example"], allow_methods=["*"], allow_headers=["*"]
+)
 
 
 @api.middleware("http")
 async def log_in(request, call_next):
     if session := request.headers.get("session"):
-        request.scope["headers"] += [(b"authorization", session.encode()), (b"x-org", b"from the middleware")]
+        request.scope["headers"] += [
+            (b"authorization", session.encode()),
+            (b"x-org", b"from the middleware"),
+        ]
     if "blocked" in request.headers:
         return JSONResponse("blocked", 429)
     response = await call_next(request)
@@ -115,7 +128,12 @@ async def missing():
 @router.get("/me")
 async def me(request: Request):
     link = request.url_for("files", path="/a").path
-    return {"user": request.user.identity, "scopes": request.auth.scopes, "pool": request.state.pool, "link": link}
+    return {
+        "user": request.user.identity,
+        "scopes": request.auth.scopes,
+        "pool": request.state.pool,
+        "link": link,
+    }
 
 
 @router.post("/notes/{key}")
@@ -126,7 +144,11 @@ def add_note(key: str, note: dict):
 @router.get("/own-store")
 async def own_store():
     store = InMemoryStore()
-    builder = StateGraph(dict).add_node("check", lambda _: {"is_own": get_store() is store}).set_entry_point("check")
+    builder = (
+        StateGraph(dict)
+        .add_node("check", lambda _: {"is_own": get_store() is store})
+        .set_entry_point("check")
+    )
     return await builder.compile(store=store).ainvoke({})
 
 
@@ -138,13 +160,21 @@ async def nested():
 @router.websocket("/talk")
 async def talk(socket: WebSocket):
     await socket.accept()
-    values = await get_client().runs.wait(None, "chat", input={"messages": [("user", await socket.receive_text())]})
-    await socket.send_json([socket.user.identity, values["messages"][-1]["content"], values["user"]])
+    values = await get_client().runs.wait(
+        None, "chat", input={"messages": [("user", await socket.receive_text())]}
+    )
+    await socket.send_json(
+        [socket.user.identity, values["messages"][-1]["content"], values["user"]]
+    )
     await socket.close()
 
 
 api.include_router(router)
-api.mount("/files", Starlette(routes=[Route("/{name}", lambda request: JSONResponse(request.path_params["name"]))]), name="files")
+api.mount(
+    "/files",
+    Starlette(routes=[Route("/{name}", lambda request: JSONResponse(request.path_params["name"]))]),
+    name="files",
+)
 
 
 async def name_the_user(request, call_next):
@@ -155,12 +185,16 @@ async def name_the_user(request, call_next):
 
 async def on_webhook(request):
     thread = await get_client().threads.create(metadata=await request.json())
-    return JSONResponse({"thread_id": thread["thread_id"], "link": request.url_for("on_webhook").path})
+    return JSONResponse(
+        {"thread_id": thread["thread_id"], "link": request.url_for("on_webhook").path}
+    )
 
 
 async def on_badge(request):
     """Call the server with credentials in a header of the project's choice."""
-    response = await get_client(headers={"badge": request.query_params["badge"]}).http.client.post("/threads")
+    response = await get_client(headers={"badge": request.query_params["badge"]}).http.client.post(
+        "/threads"
+    )
     return JSONResponse(response.status_code)
 
 

@@ -32,7 +32,9 @@ class Scripted(BaseChatModel):
                 yield ChatGenerationChunk(message=AIMessageChunk(piece))
 
     def _generate(self, messages, stop=None, run_manager=None, **_):
-        return ChatResult(generations=[ChatGeneration(message=AIMessage("".join(self.answers.pop(0))))])
+        return ChatResult(
+            generations=[ChatGeneration(message=AIMessage("".join(self.answers.pop(0))))]
+        )
 
 
 def chat(saver, model, is_async=False):
@@ -45,8 +47,17 @@ def chat(saver, model, is_async=False):
         return {"messages": [await model.ainvoke(state["messages"])]}
 
     node, retry = aask if is_async else ask, RetryPolicy(initial_interval=0, jitter=False)
-    inner = StateGraph(MessagesState).add_node("write", node, retry_policy=retry).add_edge(START, "write").compile()
-    outer = StateGraph(MessagesState).add_sequence([("plan", node), ("answer", inner)]).add_edge(START, "plan")
+    inner = (
+        StateGraph(MessagesState)
+        .add_node("write", node, retry_policy=retry)
+        .add_edge(START, "write")
+        .compile()
+    )
+    outer = (
+        StateGraph(MessagesState)
+        .add_sequence([("plan", node), ("answer", inner)])
+        .add_edge(START, "plan")
+    )
     return outer.compile(checkpointer=saver)
 
 
@@ -55,8 +66,14 @@ def crash(url, prefix):
     saver = HawserSaver(Hawser(url), prefix=prefix, stream=True)
 
     def die():
-        next(event for event in saver.hawser.agent(prefix + "/t").follow_stream() if event.value == "a po")
+        next(
+            event
+            for event in saver.hawser.agent(prefix + "/t").follow_stream()
+            if event.value == "a po"
+        )
         os.kill(os.getpid(), signal.SIGKILL)
 
     model = Scripted(answers=[["Plan. "], ["a po", die]])
-    chat(saver, model).invoke({"messages": ["Write!"]}, {"configurable": {"thread_id": "t"}}, durability="sync")
+    chat(saver, model).invoke(
+        {"messages": ["Write!"]}, {"configurable": {"thread_id": "t"}}, durability="sync"
+    )

@@ -73,16 +73,24 @@ async def with_openai_events(run, answers):
 
 
 async def with_pydantic_ai(run, answers):
-    return (await pydantic_agent(answers).run("Write!", capabilities=[HawserDurability(run, stream=True)])).output
+    return (
+        await pydantic_agent(answers).run(
+            "Write!", capabilities=[HawserDurability(run, stream=True)]
+        )
+    ).output
 
 
 async def with_pydantic_ai_events(run, answers):
-    async with pydantic_agent(answers, capabilities=[HawserDurability(stream=True)]).run_stream("Write!") as result:
+    async with pydantic_agent(answers, capabilities=[HawserDurability(stream=True)]).run_stream(
+        "Write!"
+    ) as result:
         return await result.get_output()
 
 
 def langchain_agent(run, answers):
-    return create_agent(Scripted.model_construct(answers=answers), middleware=[HawserMiddleware(run, stream=True)])
+    return create_agent(
+        Scripted.model_construct(answers=answers), middleware=[HawserMiddleware(run, stream=True)]
+    )
 
 
 async def with_langchain(run, answers):
@@ -100,14 +108,20 @@ def run_twice(hawser, ask):
     return finish(hawser, work, ("Good?", "yes"), run=name), read(hawser.agent(f"runs/{name}"))
 
 
-@pytest.mark.parametrize("ask", [with_openai, with_openai_events, with_pydantic_ai, with_pydantic_ai_events, with_langchain])
+@pytest.mark.parametrize(
+    "ask",
+    [with_openai, with_openai_events, with_pydantic_ai, with_pydantic_ai_events, with_langchain],
+)
 def test_a_retry_resets_and_a_replay_streams_nothing(hawser, ask):
     answers = broken_then_whole()
     result, events = run_twice(hawser, lambda run: ask(run, answers))
     assert (result, trace(events)) == ("a po\nem", ["a ", "<reset>", "a ", "po\nem", "<end>"])
 
 
-@pytest.mark.parametrize("ask", [with_openai, with_openai_events, with_pydantic_ai, with_pydantic_ai_events, with_langchain])
+@pytest.mark.parametrize(
+    "ask",
+    [with_openai, with_openai_events, with_pydantic_ai, with_pydantic_ai_events, with_langchain],
+)
 def test_a_full_stream_does_not_stop_the_agent(hawser, monkeypatch, ask):
     fill_streams(monkeypatch).set()
     answers = [["a ", "poem"]]
@@ -125,7 +139,13 @@ def test_a_sync_langchain_agent_streams(hawser):
 
     work.start("sync-stream", hawser=hawser)
     finish(hawser, work, ("Good?", "yes"), run="sync-stream")
-    assert trace(read(hawser.agent("runs/sync-stream"))) == ["a ", "<reset>", "a ", "po\nem", "<end>"]
+    assert trace(read(hawser.agent("runs/sync-stream"))) == [
+        "a ",
+        "<reset>",
+        "a ",
+        "po\nem",
+        "<end>",
+    ]
 
 
 def test_a_response_that_pydantic_ai_rejects_is_reset(hawser):
@@ -153,7 +173,9 @@ def events_of(saver, commits):
     return read(saver.hawser.agent(saver._prefix + "/t"), "commit", commits)
 
 
-@pytest.mark.parametrize(("is_async", "durability"), [(False, "sync"), (True, "async"), (False, "exit")])
+@pytest.mark.parametrize(
+    ("is_async", "durability"), [(False, "sync"), (True, "async"), (False, "exit")]
+)
 def test_a_graph_streams_its_nodes_and_resets_a_retry(saver, is_async, durability):
     graph = chat(saver, Scripted(answers=[["Plan. "], *broken_then_whole()]), is_async)
     if is_async:
@@ -161,13 +183,24 @@ def test_a_graph_streams_its_nodes_and_resets_a_retry(saver, is_async, durabilit
     else:
         graph.invoke(QUESTION, at(), durability=durability)
     events = events_of(saver, 2)
-    assert trace(event for event in events if event.type != "commit") == ["Plan. ", "a ", "<reset>", "a ", "po\nem"]
-    assert [event.step for event in events if event.type == "commit"] == ["plan 1", "answer 2 / write 1"]
+    assert trace(event for event in events if event.type != "commit") == [
+        "Plan. ",
+        "a ",
+        "<reset>",
+        "a ",
+        "po\nem",
+    ]
+    assert [event.step for event in events if event.type == "commit"] == [
+        "plan 1",
+        "answer 2 / write 1",
+    ]
 
 
 def test_a_full_stream_does_not_stop_a_graph(saver, monkeypatch):
     fill_streams(monkeypatch).set()
-    state = chat(saver, Scripted(answers=[["Plan. "], ["a ", "poem"]])).invoke(QUESTION, at(), durability="sync")
+    state = chat(saver, Scripted(answers=[["Plan. "], ["a ", "poem"]])).invoke(
+        QUESTION, at(), durability="sync"
+    )
     assert state["messages"][-1].content == "a poem"
 
 
@@ -178,7 +211,14 @@ def test_a_thread_that_is_taken_over_shows_its_text_once(hawser, saver):
     assert process.exitcode == -signal.SIGKILL
     graph = chat(saver, Scripted(answers=[["a poem"], [" Next. "], ["More."]]))
     with saver.resume(graph):
-        assert trace(events_of(saver, 2)) == ["Plan. ", "<commit>", "a po", "<reset>", "a poem", "<commit>"]
+        assert trace(events_of(saver, 2)) == [
+            "Plan. ",
+            "<commit>",
+            "a po",
+            "<reset>",
+            "a poem",
+            "<commit>",
+        ]
     graph.invoke(QUESTION, at())
     assert shown(events_of(saver, 4)) == "Plan. a poem Next. More."
 
@@ -191,9 +231,16 @@ def test_a_graph_without_messages_shows_its_parallel_tasks(saver):
             interrupt("Good?")
 
     builder = StateGraph(dict).add_node("write", write)
-    graph = builder.add_conditional_edges(START, lambda _: [Send("write", {"name": name}) for name in "ab"]).compile(saver)
+    graph = builder.add_conditional_edges(
+        START, lambda _: [Send("write", {"name": name}) for name in "ab"]
+    ).compile(saver)
     graph.invoke(QUESTION, at())
     graph.invoke(Command(resume="yes"), at())
     events = events_of(saver, 2)
     assert trace(event for event in events if event.step == "write 1.0") == ["a.", "<commit>"]
-    assert trace(event for event in events if event.step == "write 1.1") == ["b.", "<reset>", "b.", "<commit>"]
+    assert trace(event for event in events if event.step == "write 1.1") == [
+        "b.",
+        "<reset>",
+        "b.",
+        "<commit>",
+    ]

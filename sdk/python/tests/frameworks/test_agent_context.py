@@ -71,7 +71,9 @@ def crash_during(hawser, run, name):
     """Make a run's state what it would be if the process had died during a tool, after all other tools had ended."""
     with hawser.agent(f"runs/{run}").claim(ttl=60) as own:
         state = own.load()
-        steps = dict(itertools.takewhile(lambda step: step[0] != f"{name} {name}", state["steps"].items()))
+        steps = dict(
+            itertools.takewhile(lambda step: step[0] != f"{name} {name}", state["steps"].items())
+        )
         own.save({**state, "steps": steps, "questions": {}})
 
 
@@ -83,7 +85,9 @@ def until_it_asks(hawser, workflow, run):
 
 @every_framework
 def test_a_discount_survives_an_approval(hawser, framework):
-    assert finish(hawser, workflow_of(framework, Cart, [[discount], [charge]]), ALLOW, GOOD) == Cart(60, ["discount"])
+    assert finish(
+        hawser, workflow_of(framework, Cart, [[discount], [charge]]), ALLOW, GOOD
+    ) == Cart(60, ["discount"])
     assert calls == ["discount", 60]
 
 
@@ -107,14 +111,23 @@ def test_clients_are_ignored_and_secrets_are_not_stored(hawser, framework):
         shop.lines += [Line(name="knot", size=2), Line(name="sail", link="http://shop.test/sail")]
 
     def make_shop():
-        transport = httpx.MockTransport(lambda _: httpx.Response(200, headers={"set-cookie": "session=the-cookie"}))
+        transport = httpx.MockTransport(
+            lambda _: httpx.Response(200, headers={"set-cookie": "session=the-cookie"})
+        )
         return Shop(client=httpx.Client(transport=transport), lock=threading.Lock())
 
     def result(shop):
-        return [shop.lines[0]._note, *(line.model_dump(mode="json", exclude_unset=True) for line in shop.lines)]
+        return [
+            shop.lines[0]._note,
+            *(line.model_dump(mode="json", exclude_unset=True) for line in shop.lines),
+        ]
 
     run = started(hawser, workflow := workflow_of(framework, make_shop, [[add]], result=result))
-    lines = [{"name": "rope", "colour": "red"}, {"name": "knot", "size": 2}, {"name": "sail", "link": "http://shop.test/sail"}]
+    lines = [
+        {"name": "rope", "colour": "red"},
+        {"name": "knot", "size": 2},
+        {"name": "sail", "link": "http://shop.test/sail"},
+    ]
     assert finish(hawser, workflow, GOOD, run=run) == ["seen", *lines]
     stored = json.dumps(hawser.agent(f"runs/{run}").load())
     assert "knot" in stored
@@ -139,7 +152,12 @@ def test_parallel_tools_change_the_same_values(hawser, framework):
         add.__name__ = f"add{amount}"
         return add
 
-    cart = finish(hawser, workflow_of(framework, Cart, [[tool(1), tool(10), tool(100)], [charge]]), ALLOW, GOOD)
+    cart = finish(
+        hawser,
+        workflow_of(framework, Cart, [[tool(1), tool(10), tool(100)], [charge]]),
+        ALLOW,
+        GOOD,
+    )
     assert (cart, len(live), calls) == (Cart(322, live), 6, [322])
 
 
@@ -149,7 +167,9 @@ def test_a_tool_changes_the_context_and_raises(hawser, framework):
         discount(cart)
         raise LookupError("no coupon")
 
-    assert finish(hawser, workflow_of(framework, Cart, [[spoil]], caught=Exception), GOOD) == Cart(60, ["discount"])
+    assert finish(hawser, workflow_of(framework, Cart, [[spoil]], caught=Exception), GOOD) == Cart(
+        60, ["discount"]
+    )
     assert calls == ["discount"]
 
 
@@ -160,7 +180,9 @@ def test_a_retry_starts_from_the_unchanged_context(hawser, framework):
         if len(calls) < 3:
             raise ConnectionResetError
 
-    assert finish(hawser, workflow_of(framework, Cart, [[flaky], [charge]]), ALLOW, GOOD) == Cart(60, ["discount"])
+    assert finish(hawser, workflow_of(framework, Cart, [[flaky], [charge]]), ALLOW, GOOD) == Cart(
+        60, ["discount"]
+    )
     assert calls == ["discount"] * 3 + [60]
 
 
@@ -170,13 +192,21 @@ def test_an_unrecordable_change_stops_the_run(hawser, framework):
         calls.append("connect")
         context["db"] = threading.Lock()
 
-    run = started(hawser, workflow := workflow_of(framework, lambda: {"db": None}, [[connect], [discount]], caught=Exception))
+    run = started(
+        hawser,
+        workflow := workflow_of(
+            framework, lambda: {"db": None}, [[connect], [discount]], caught=Exception
+        ),
+    )
     for _ in range(2):
         with pytest.raises(Invalid), hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             workflow._continue(own)
         [question] = durable.status(run, hawser=hawser).questions
         name = "deps" if framework == "pydantic_ai" else "context"
-        assert f"tool 'connect' changed {name}['db'] (a value of type lock), which cannot be recorded" in question
+        assert (
+            f"tool 'connect' changed {name}['db'] (a value of type lock), which cannot be recorded"
+            in question
+        )
         durable.answer(run, "again", hawser=hawser)
     assert calls == ["connect"]
 
@@ -192,7 +222,9 @@ def racing_tools(hawser, runs, *, changes_first):
     async def slow(cart):
         cart.total -= 10 if changes_first else 0
         calls.append("slow")
-        while "result" not in (await asyncio.to_thread(hawser.agent(f"runs/{runs[0]}").load))["steps"].get("quick quick", {}):
+        while "result" not in (await asyncio.to_thread(hawser.agent(f"runs/{runs[0]}").load))[
+            "steps"
+        ].get("quick quick", {}):
             await asyncio.sleep(0.005)
         cart.total -= 0 if changes_first else 10
 
@@ -254,11 +286,17 @@ def test_a_cancelled_tool_leaves_no_changes(hawser, framework):
     async def work(run):
         cart = Cart()
         if framework == "openai":
-            task = asyncio.ensure_future(run_agent(run, openai_agent([[hang]]), "Go!", context=cart))
+            task = asyncio.ensure_future(
+                run_agent(run, openai_agent([[hang]]), "Go!", context=cart)
+            )
         elif framework == "pydantic_ai":
-            task = asyncio.ensure_future(pydantic_agent([[hang]]).run("Go!", deps=cart, capabilities=[HawserDurability(run)]))
+            task = asyncio.ensure_future(
+                pydantic_agent([[hang]]).run("Go!", deps=cart, capabilities=[HawserDurability(run)])
+            )
         else:
-            task = asyncio.ensure_future(langchain_agent(run, [[hang]]).ainvoke({"messages": ["Go!"]}, context=cart))
+            task = asyncio.ensure_future(
+                langchain_agent(run, [[hang]]).ainvoke({"messages": ["Go!"]}, context=cart)
+            )
         await run.step("wait", until, lambda: calls)
         task.cancel()
         await asyncio.wait([task])
@@ -289,7 +327,13 @@ def test_openai_hooks_run_again_and_count_once(hawser):
 
     @durable.workflow
     async def work(run):
-        await run_agent(run, openai_agent([list(map(tool, range(4)))]), "Go!", context=(cart := Cart()), hooks=Logging())
+        await run_agent(
+            run,
+            openai_agent([list(map(tool, range(4)))]),
+            "Go!",
+            context=(cart := Cart()),
+            hooks=Logging(),
+        )
         calls.append(cart)
         await run.ask("Good?")
 
@@ -303,14 +347,24 @@ def test_openai_handoffs_agents_as_tools_and_custom_tools(hawser, is_streamed):
     def handed_over(context):
         context.context.log.append("handoff")
 
-    custom = agents.CustomTool("note", "Note.", lambda context, text: context.context.log.append(text) or "ok")
+    custom = agents.CustomTool(
+        "note", "Note.", lambda context, text: context.context.log.append(text) or "ok"
+    )
     note = {"type": "custom_tool_call", "call_id": "n", "name": "note", "input": "note"}
     answers = [[function_call("clerk", {"input": "go"}, call_id="c")], [assistant_message("done")]]
 
-    model = ScriptedModel(answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers])  # this call cannot be streamed
-    manager = agents.Agent(name="manager", model=model, tools=[custom, openai_agent([[discount], [charge]]).as_tool("clerk", "")])
+    model = ScriptedModel(
+        answers if is_streamed else [[ResponseCustomToolCall(**note)], *answers]
+    )  # this call cannot be streamed
+    manager = agents.Agent(
+        name="manager",
+        model=model,
+        tools=[custom, openai_agent([[discount], [charge]]).as_tool("clerk", "")],
+    )
     model = ScriptedModel([[function_call("transfer_to_manager", {}, call_id="t")]])
-    boss = agents.Agent(name="boss", model=model, handoffs=[agents.handoff(manager, on_handoff=handed_over)])
+    boss = agents.Agent(
+        name="boss", model=model, handoffs=[agents.handoff(manager, on_handoff=handed_over)]
+    )
 
     @durable.workflow
     async def work(run):
@@ -323,7 +377,9 @@ def test_openai_handoffs_agents_as_tools_and_custom_tools(hawser, is_streamed):
         await run.ask("Good?")
         return cart
 
-    assert finish(hawser, work, ALLOW, GOOD) == Cart(60, ["handoff", *([] if is_streamed else ["note"]), "discount"])
+    assert finish(hawser, work, ALLOW, GOOD) == Cart(
+        60, ["handoff", *([] if is_streamed else ["note"]), "discount"]
+    )
     assert calls == ["discount", 60]
 
 
@@ -365,7 +421,11 @@ def test_pydantic_ai_hooks_processors_and_operations(hawser):
     )
 
     async def converse(*first):
-        agent = pydantic_agent([[discount]], instructions, capabilities=[*first, hooks, ProcessHistory(process), Audit()])
+        agent = pydantic_agent(
+            [[discount]],
+            instructions,
+            capabilities=[*first, hooks, ProcessHistory(process), Audit()],
+        )
         await agent.run("Go!", deps=(cart := Cart()))
         return cart
 
@@ -384,12 +444,16 @@ def test_pydantic_ai_code_that_reads_a_stream_counts_once(hawser):
         ctx.deps.log.append("after")
         return response
 
-    agent = pydantic_ai.Agent(TestModel(custom_output_text="a long poem"), capabilities=[Hooks(after_model_request=after)])
+    agent = pydantic_ai.Agent(
+        TestModel(custom_output_text="a long poem"), capabilities=[Hooks(after_model_request=after)]
+    )
 
     @durable.workflow
     async def work(run):
         cart = Cart()
-        async with agent.run_stream("Write!", deps=cart, capabilities=[HawserDurability(run)]) as stream:
+        async with agent.run_stream(
+            "Write!", deps=cart, capabilities=[HawserDurability(run)]
+        ) as stream:
             async for text in stream.stream_text(delta=True, debounce_by=None):
                 cart.total += len(text)
         await run.ask("Good?")
@@ -403,7 +467,9 @@ def test_pydantic_ai_parallel_delegates_share_deps(hawser):
 
     def delegate(name):
         async def call(cart):
-            await pydantic_agent([[adiscount], [charge]]).run("Go!", deps=cart, capabilities=[HawserDurability(key=name)])
+            await pydantic_agent([[adiscount], [charge]]).run(
+                "Go!", deps=cart, capabilities=[HawserDurability(key=name)]
+            )
 
         call.__name__ = name
         return call
@@ -415,7 +481,9 @@ def test_pydantic_ai_parallel_delegates_share_deps(hawser):
 
     workflow = workflow_of("pydantic_ai", Cart, [[delegate("first"), delegate("second")]])
     question = "The agent wants to call charge with {} (charge). Allow it?"
-    assert finish(hawser, workflow, (question, "yes"), (f"{question} (in step", "yes"), GOOD) == Cart(20, ["discount"] * 2)
+    assert finish(
+        hawser, workflow, (question, "yes"), (f"{question} (in step", "yes"), GOOD
+    ) == Cart(20, ["discount"] * 2)
     assert calls == ["discount", "discount", 20, 20]
 
 
@@ -431,7 +499,9 @@ def test_langchain_state_that_is_changed_in_place(hawser):
 
     @durable.workflow
     def work(run):
-        agent = langchain_agent(run, [[reduce], [charge_cart]], attribute="state", state_schema=State)
+        agent = langchain_agent(
+            run, [[reduce], [charge_cart]], attribute="state", state_schema=State
+        )
         cart = agent.invoke({"messages": ["Go!"], "cart": Cart()})["cart"]
         run.ask("Good?")
         return cart
@@ -443,7 +513,12 @@ def test_langchain_state_that_is_changed_in_place(hawser):
 @every_framework
 def test_changed_instructions_do_not_ask(hawser, framework):
     days = itertools.count()
-    workflow = workflow_of(framework, Cart, [[discount], [charge]], given=lambda: (f"Today is day {next(days)}.", "Go!"))
+    workflow = workflow_of(
+        framework,
+        Cart,
+        [[discount], [charge]],
+        given=lambda: (f"Today is day {next(days)}.", "Go!"),
+    )
     assert finish(hawser, workflow, ALLOW, GOOD).total == 60
     assert next(days) == 3
 
@@ -451,7 +526,9 @@ def test_changed_instructions_do_not_ask(hawser, framework):
 @every_framework
 def test_a_changed_input_asks(hawser, framework):
     days = itertools.count()
-    workflow = workflow_of(framework, Cart, [[charge]], given=lambda: ("Be brief.", f"Today is day {next(days)}."))
+    workflow = workflow_of(
+        framework, Cart, [[charge]], given=lambda: ("Be brief.", f"Today is day {next(days)}.")
+    )
     until_it_asks(hawser, workflow, run := started(hawser, workflow))
     durable.answer(run, "yes", hawser=hawser)
     [question] = until_it_asks(hawser, workflow, run)
@@ -468,14 +545,30 @@ def test_dynamic_instructions_and_system_messages_do_not_ask(hawser, framework):
 
     @durable.workflow
     async def work(run):
-        cart, messages = Cart(), [{"role": "system", "content": today()}, {"role": "user", "content": "Go!"}]
+        cart, messages = (
+            Cart(),
+            [{"role": "system", "content": today()}, {"role": "user", "content": "Go!"}],
+        )
         if framework == "openai":
-            await run_agent(run, openai_agent(turns, lambda context, agent: today()), messages, context=cart, session=session)
+            await run_agent(
+                run,
+                openai_agent(turns, lambda context, agent: today()),
+                messages,
+                context=cart,
+                session=session,
+            )
         elif framework == "langchain":
-            agent = langchain_agent(run, turns, middleware=[dynamic_prompt(lambda request: today())])
+            agent = langchain_agent(
+                run, turns, middleware=[dynamic_prompt(lambda request: today())]
+            )
             await agent.ainvoke({"messages": messages}, context=cart)
         else:
-            agent = pydantic_agent(turns, today, system_prompt=today(), capabilities=[ProcessHistory(lambda messages: messages)])
+            agent = pydantic_agent(
+                turns,
+                today,
+                system_prompt=today(),
+                capabilities=[ProcessHistory(lambda messages: messages)],
+            )
             agent.system_prompt(dynamic=True)(today)
             agent.instructions(name="date", on_change="append")(today)
             await agent.run("Go!", deps=cart, capabilities=[HawserDurability(run)])
@@ -503,13 +596,21 @@ def test_a_run_of_release_0_2_0_continues_and_keeps_its_format(hawser, framework
         calls.append(context["total"])
         context["lock"] = threading.Lock()
 
-    recorded = json.loads(pathlib.Path(__file__).with_name("agents_of_0_2_0.json").read_text())[framework]
+    recorded = json.loads(pathlib.Path(__file__).with_name("agents_of_0_2_0.json").read_text())[
+        framework
+    ]
     (agent := hawser.agent(f"runs/{(run := secrets.token_hex(8))}")).save(recorded["waiting"])
     turns = [[look], [charge_fee], [discount], [charge]]
     workflow = workflow_of(
-        framework, lambda: {"total": 100}, turns, result=lambda c: c["total"], given=lambda: ("Be brief.", "Go!")
+        framework,
+        lambda: {"total": 100},
+        turns,
+        result=lambda c: c["total"],
+        given=lambda: ("Be brief.", "Go!"),
     )
     assert finish(hawser, workflow, ALLOW, ALLOW, GOOD, run=run) == 60
     assert calls == ["fee", 60]
     assert "tool 'charge' changed" in caplog.text
-    assert {key: record["args"] for key, record in agent.load()["steps"].items()} == recorded["args"]
+    assert {key: record["args"] for key, record in agent.load()["steps"].items()} == recorded[
+        "args"
+    ]

@@ -49,7 +49,9 @@ def shop(framework):
 
 
 def require_approval(monkeypatch, *names):
-    monkeypatch.setattr("scripted_agents.needs_approval", lambda function: function.__name__ in names)
+    monkeypatch.setattr(
+        "scripted_agents.needs_approval", lambda function: function.__name__ in names
+    )
 
 
 def execute(hawser, workflow, run):
@@ -79,7 +81,9 @@ def end(hawser, workflow, run):
 
 @every_framework
 @pytest.mark.parametrize("answer", ["yes", "no"])
-def test_an_open_question_stays_after_the_approval_is_removed(hawser, monkeypatch, framework, answer):
+def test_an_open_question_stays_after_the_approval_is_removed(
+    hawser, monkeypatch, framework, answer
+):
     require_approval(monkeypatch, "charge_a")
     run = start(hawser, workflow := shop(framework))
     questions = execute(hawser, workflow, run)
@@ -92,7 +96,11 @@ def test_an_open_question_stays_after_the_approval_is_removed(hawser, monkeypatc
 
 
 @every_framework
-@pytest.mark.parametrize("later", [(), ("charge_a",), ("charge_b",), ("look",), ("charge_a", "look", "charge_b")], ids=str)
+@pytest.mark.parametrize(
+    "later",
+    [(), ("charge_a",), ("charge_b",), ("look",), ("charge_a", "look", "charge_b")],
+    ids=str,
+)
 def test_a_finished_turn_replays_under_any_rule(hawser, monkeypatch, framework, later):
     run = start(hawser, workflow := shop(framework))
     answer_all(hawser, workflow, run, {"charge_a": "no", "charge_b": "yes"})
@@ -106,10 +114,14 @@ def test_a_finished_turn_replays_under_any_rule(hawser, monkeypatch, framework, 
 @pytest.mark.parametrize("later", [(), ("charge_b", "look")], ids=str)
 def test_decisions_that_0_4_0_has_recorded_count(hawser, monkeypatch, framework, cut, later):
     """In the file, a person has refused "charge_a". In the finished runs, the other two tools have run."""
-    hawser.agent(f"runs/{(run := secrets.token_hex(8))}").save(json.loads(RECORDED.read_text())[framework][cut])
+    hawser.agent(f"runs/{(run := secrets.token_hex(8))}").save(
+        json.loads(RECORDED.read_text())[framework][cut]
+    )
     require_approval(monkeypatch, *later)
     workflow, asked, expected = shop(framework), [], []
-    if cut == "refused" and framework.startswith("langchain"):  # it has asked about both charges at once, before any tool ran
+    if cut == "refused" and framework.startswith(
+        "langchain"
+    ):  # it has asked about both charges at once, before any tool ran
         asked, expected = {"charge_b", *later}, ["charge_b", "look"]
     elif cut == "refused":
         asked, expected = {"charge_b"} & {*later}, ["charge_b"]
@@ -119,7 +131,9 @@ def test_decisions_that_0_4_0_has_recorded_count(hawser, monkeypatch, framework,
 
 
 @pytest.mark.parametrize("framework", ["langchain", "langchain_sync"])
-def test_the_repeat_of_a_refused_call_stays_refused_after_the_approval_is_removed(hawser, monkeypatch, framework):
+def test_the_repeat_of_a_refused_call_stays_refused_after_the_approval_is_removed(
+    hawser, monkeypatch, framework
+):
     run = start(hawser, workflow := workflow_of(framework, dict, [[tool("charge")]] * 2))
     answer_all(hawser, workflow, run, {"charge": "no"})
     require_approval(monkeypatch)
@@ -138,7 +152,9 @@ def twice(framework, before=lambda key: None):
             if framework == "openai":
                 await run_agent(run, openai_agent(turns), "Go!", key=key)
             else:
-                await pydantic_agent(turns).run("Go!", capabilities=[HawserDurability(run, key=key)])
+                await pydantic_agent(turns).run(
+                    "Go!", capabilities=[HawserDurability(run, key=key)]
+                )
         await run.ask("Good?")
 
     return converse
@@ -154,8 +170,12 @@ def test_one_approval_allows_one_call(hawser, framework):
 
 @pytest.mark.parametrize("framework", ["openai", "pydantic_ai"])
 @pytest.mark.parametrize("answer", ["yes", "no"])
-def test_a_question_does_not_go_to_an_earlier_call_with_the_same_id(hawser, monkeypatch, framework, answer):
-    workflow = twice(framework, lambda key: require_approval(monkeypatch, *["charge"] * (key == "second")))
+def test_a_question_does_not_go_to_an_earlier_call_with_the_same_id(
+    hawser, monkeypatch, framework, answer
+):
+    workflow = twice(
+        framework, lambda key: require_approval(monkeypatch, *["charge"] * (key == "second"))
+    )
     finish(hawser, workflow, ("", answer), GOOD)
     assert calls == ["charge"] * (2 if answer == "yes" else 1)
 
@@ -175,21 +195,34 @@ def test_a_call_that_middleware_retries_needs_one_approval(hawser):
         if len(calls) == 1:
             raise ValueError("try again")
 
-    finish(hawser, langchain_workflow([[charge]], [ToolRetryMiddleware(initial_delay=0, jitter=False)]), ("The agent", "yes"), GOOD)
+    finish(
+        hawser,
+        langchain_workflow([[charge]], [ToolRetryMiddleware(initial_delay=0, jitter=False)]),
+        ("The agent", "yes"),
+        GOOD,
+    )
     assert calls == ["charge"] * 2
 
 
 def test_a_refused_call_whose_arguments_a_deploy_changes_gets_a_new_question(hawser, monkeypatch):
     @wrap_tool_call
     def add_currency(request, handler):
-        return handler(request.override(tool_call={**request.tool_call, "args": {"currency": "EUR"}}))
+        return handler(
+            request.override(tool_call={**request.tool_call, "args": {"currency": "EUR"}})
+        )
 
     run = start(hawser, workflow := langchain_workflow([[tool("charge")]], []))
     execute(hawser, workflow, run)
     durable.answer(run, "no", hawser=hawser)
     require_approval(monkeypatch)
     workflow = langchain_workflow([[tool("charge")]], [add_currency])
-    finish(hawser, workflow, ('The agent wants to call charge with {"currency": "EUR"}', "no"), GOOD, run=run)
+    finish(
+        hawser,
+        workflow,
+        ('The agent wants to call charge with {"currency": "EUR"}', "no"),
+        GOOD,
+        run=run,
+    )
     assert calls == []
 
 
@@ -199,15 +232,23 @@ def openai_workflow(item, make_tool):
     class Model(ScriptedModel):
         async def get_response(self, system_instructions, input, *args, **kwargs):  # noqa: A002
             answer = (
-                assistant_message(json.dumps(input[-1])) if input[1:] else construct_type(type_=TResponseOutputItem, value=item)
+                assistant_message(json.dumps(input[-1]))
+                if input[1:]
+                else construct_type(type_=TResponseOutputItem, value=item)
             )
-            return await ScriptedModel([[answer]]).get_response(system_instructions, input, *args, **kwargs)
+            return await ScriptedModel([[answer]]).get_response(
+                system_instructions, input, *args, **kwargs
+            )
 
     @durable.workflow(name="with:item")
     async def converse(run):
         agents.set_tracing_disabled(True)
         return json.loads(
-            (await run_agent(run, agents.Agent(name="clerk", model=Model([]), tools=[make_tool()]), "Go!")).final_output
+            (
+                await run_agent(
+                    run, agents.Agent(name="clerk", model=Model([]), tools=[make_tool()]), "Go!"
+                )
+            ).final_output
         )
 
     return converse
@@ -215,19 +256,42 @@ def openai_workflow(item, make_tool):
 
 def test_a_refused_patch_is_not_applied(hawser):
     editor = type("Editor", (), {"delete_file": staticmethod(calls.append)})()
-    item = {"type": "apply_patch_call", "call_id": "p", "status": "completed", "operation": {"type": "delete_file", "path": "a"}}
-    run = start(hawser, workflow := openai_workflow(item, lambda: agents.ApplyPatchTool(editor, needs_approval=True)))
+    item = {
+        "type": "apply_patch_call",
+        "call_id": "p",
+        "status": "completed",
+        "operation": {"type": "delete_file", "path": "a"},
+    }
+    run = start(
+        hawser,
+        workflow := openai_workflow(
+            item, lambda: agents.ApplyPatchTool(editor, needs_approval=True)
+        ),
+    )
     execute(hawser, workflow, run)
     durable.answer(run, "no", hawser=hawser)
-    assert finish(hawser, openai_workflow(item, lambda: agents.ApplyPatchTool(editor)), run=run)["status"] == "failed"
+    assert (
+        finish(hawser, openai_workflow(item, lambda: agents.ApplyPatchTool(editor)), run=run)[
+            "status"
+        ]
+        == "failed"
+    )
     assert calls == []
 
 
 def test_a_new_callback_does_not_approve_a_refused_call_of_a_hosted_server(hawser):
-    item = {"type": "mcp_approval_request", "id": "m", "name": "pay", "arguments": "{}", "server_label": "bank"}
+    item = {
+        "type": "mcp_approval_request",
+        "id": "m",
+        "name": "pay",
+        "arguments": "{}",
+        "server_label": "bank",
+    }
     config = {"type": "mcp", "server_label": "bank", "require_approval": "always"}
     run = start(hawser, workflow := openai_workflow(item, lambda: agents.HostedMCPTool(config)))
     execute(hawser, workflow, run)
     durable.answer(run, "no", hawser=hawser)
-    workflow = openai_workflow(item, lambda: agents.HostedMCPTool(config, on_approval_request=lambda _: {"approve": True}))
+    workflow = openai_workflow(
+        item, lambda: agents.HostedMCPTool(config, on_approval_request=lambda _: {"approve": True})
+    )
     assert finish(hawser, workflow, run=run)["approve"] is False

@@ -64,15 +64,24 @@ def with_retries(url: str, timeout: float) -> None:
 
 
 def with_httpx(url: str, timeout: float) -> None:
-    httpx.post(url, timeout=timeout, verify=False).raise_for_status()  # plain HTTP, so skip the slow loading of certificates
+    httpx.post(
+        url, timeout=timeout, verify=False
+    ).raise_for_status()  # plain HTTP, so skip the slow loading of certificates
 
 
 def with_openai(url: str, timeout: float) -> None:
-    with openai.OpenAI(base_url=url, api_key="none", max_retries=0, http_client=openai.DefaultHttpxClient(verify=False)) as client:
+    with openai.OpenAI(
+        base_url=url,
+        api_key="none",
+        max_retries=0,
+        http_client=openai.DefaultHttpxClient(verify=False),
+    ) as client:
         client.with_options(timeout=timeout).post("/chat", cast_to=object)
 
 
-@pytest.mark.parametrize("call", [with_urllib, with_requests, with_retries, with_httpx, with_openai])
+@pytest.mark.parametrize(
+    "call", [with_urllib, with_requests, with_retries, with_httpx, with_openai]
+)
 def test_only_a_busy_service_is_transient(service: str, nobody: str, call) -> None:
     passing = [nobody, *(f"{service}/{what}" for what in (429, 503, 529, "hang", "close", "cut"))]
     for url in (*passing, f"{service}/401"):

@@ -60,7 +60,9 @@ class Model(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(messages)
         if messages[-1]["role"] == "tool" and self.server.outages:
             self.send_response(self.server.outages.pop())
-            self.send_header("X-Should-Retry", "false")  # OpenAI's client would otherwise retry by itself
+            self.send_header(
+                "X-Should-Retry", "false"
+            )  # OpenAI's client would otherwise retry by itself
             return self.end_headers()
         self.send_response(200)
         self.send_header("Content-Type", "text/event-stream")
@@ -71,7 +73,11 @@ class Model(http.server.BaseHTTPRequestHandler):
 
     async def answer(self, messages):
         async for piece in self.server.mocks.model(messages):
-            self.chunk({"content": piece} if isinstance(piece, str) else {"tool_calls": [{"index": 0, **piece}]})
+            self.chunk(
+                {"content": piece}
+                if isinstance(piece, str)
+                else {"tool_calls": [{"index": 0, **piece}]}
+            )
             while piece == self.server.endless:
                 await asyncio.sleep(0.05)
                 self.chunk({"content": "."})
@@ -83,7 +89,13 @@ class Model(http.server.BaseHTTPRequestHandler):
 
     def chunk(self, delta, end=None):
         choice = {"index": 0, "delta": {"role": "assistant", **delta}, "finish_reason": end}
-        chunk = {"id": "mock", "object": "chat.completion.chunk", "created": 1, "model": "mock", "choices": [choice]}
+        chunk = {
+            "id": "mock",
+            "object": "chat.completion.chunk",
+            "created": 1,
+            "model": "mock",
+            "choices": [choice],
+        }
         self.wfile.write(f"data: {json.dumps(chunk)}\n\n".encode())
 
 
@@ -91,7 +103,11 @@ class Model(http.server.BaseHTTPRequestHandler):
 def model(monkeypatch):
     spec = importlib.util.spec_from_file_location("chat_mocks", EXAMPLE / "mocks.py")
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Model) as server:
-        server.mocks, server.requests, server.victims = importlib.util.module_from_spec(spec), [], []
+        server.mocks, server.requests, server.victims = (
+            importlib.util.module_from_spec(spec),
+            [],
+            [],
+        )
         spec.loader.exec_module(server.mocks)
         server.mocks.DELAY, server.endless, server.outages = 0, None, []
         monkeypatch.setenv("OPENAI_BASE_URL", f"http://127.0.0.1:{server.server_port}")
@@ -131,7 +147,11 @@ def test_a_chat_keeps_its_order_and_its_payment_through_a_kill(db, model, tmp_pa
 
     def shown(order):
         return remaining(
-            handle, lambda value: isinstance(value, dict) and value.get("data", {}).get("arguments") == {"order": order}
+            handle,
+            lambda value: (
+                isinstance(value, dict)
+                and value.get("data", {}).get("arguments") == {"order": order}
+            ),
         )
 
     try:
@@ -148,10 +168,17 @@ def test_a_chat_keeps_its_order_and_its_payment_through_a_kill(db, model, tmp_pa
         for worker in workers:
             with worker:
                 worker.kill()
-    text = "".join(value if isinstance(value, str) else f"<{value.get('answer', value['type'])}>" for value in values)
+    text = "".join(
+        value if isinstance(value, str) else f"<{value.get('answer', value['type'])}>"
+        for value in values
+    )
     assert text.startswith("<user><question><yes>Result: paid <user><question><no>Result: ")
     assert roles(history := model.requests[-1]) == "user assistant tool assistant " * 2 + "user"
-    assert question["data"] == {"tool": "refund", "arguments": {"order": 17}, "call_id": history[2]["tool_call_id"]}
+    assert question["data"] == {
+        "tool": "refund",
+        "arguments": {"order": 17},
+        "call_id": history[2]["tool_call_id"],
+    }
     assert (history[2]["content"], (tmp_path / "payments").read_text()) == ("paid", "17\n")
 
 
@@ -159,7 +186,10 @@ def test_a_chat_keeps_its_order_and_its_payment_through_a_kill(db, model, tmp_pa
 def test_an_interrupted_answer_keeps_its_payment(db, model, tmp_path, monkeypatch, framework):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setitem(sys.modules, "mocks", model.mocks)
-    exec(TOOL + AGENTS[framework] + (EXAMPLE / "agent.py").read_text(), names := {"__name__": "chats"})
+    exec(
+        TOOL + AGENTS[framework] + (EXAMPLE / "agent.py").read_text(),
+        names := {"__name__": "chats"},
+    )
     monkeypatch.syspath_prepend(EXAMPLE.parent)
     reply = importlib.import_module(f"chat_{framework.replace('-', '_')}").reply
     names["reply"], model.endless = functools.partial(reply, agent=names["agent"]), "paid "
@@ -174,12 +204,18 @@ def test_an_interrupted_answer_keeps_its_payment(db, model, tmp_path, monkeypatc
         assert handle.status().state == "waiting", handle.status()
     history = model.requests[-1]
     assert roles(history[:3]) == "user assistant tool"
-    assert (history[2]["content"], history[-1]["content"], (tmp_path / "payments").read_text()) == ("paid", "refund 18", "17\n")
+    assert (history[2]["content"], history[-1]["content"], (tmp_path / "payments").read_text()) == (
+        "paid",
+        "refund 18",
+        "17\n",
+    )
 
 
 @pytest.mark.parametrize("loop", ["manual", "example"])
 @pytest.mark.parametrize("framework", AGENTS)
-def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(db, model, tmp_path, monkeypatch, framework, loop):
+def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(
+    db, model, tmp_path, monkeypatch, framework, loop
+):
     """Pydantic AI raises the error of a streamed request outside of the model's step, so the turn's step must retry."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setitem(sys.modules, "mocks", model.mocks)
@@ -197,10 +233,23 @@ def test_an_outage_of_the_model_is_retried_and_keeps_the_payment(db, model, tmp_
         handle.answer("yes")
         until(lambda: handle.status().state in ("waiting", "failed") and handle.status().questions)
         assert handle.status().state == "waiting", handle.status()
-        values = remaining(handle, lambda value: isinstance(value, dict) and "18" in str(value.get("data", {}).get("arguments")))
-    text = "".join(value if isinstance(value, str) else f"<{value.get('answer', value['type'])}>" for value in values)
+        values = remaining(
+            handle,
+            lambda value: (
+                isinstance(value, dict) and "18" in str(value.get("data", {}).get("arguments"))
+            ),
+        )
+    text = "".join(
+        value if isinstance(value, str) else f"<{value.get('answer', value['type'])}>"
+        for value in values
+    )
     assert text.replace("<done>", "") == "<user><question><yes>Result: paid <user><question>"
-    assert [roles(messages).split()[-1] for messages in model.requests] == ["user", "tool", "tool", "user"]
+    assert [roles(messages).split()[-1] for messages in model.requests] == [
+        "user",
+        "tool",
+        "tool",
+        "user",
+    ]
     assert (tmp_path / "payments").read_text() == "17\n"
 
 
@@ -213,7 +262,9 @@ def test_the_first_start_of_the_example_compiles_its_reader(db, tmp_path, monkey
     with python("app.py", "0", "--no-worker", folder=tmp_path / "python/examples/chat") as app:
         try:
             url = next(line for line in app.stdout if line.startswith("Open ")).split()[-1]
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{url}/browser.js", timeout=120) as response:
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                f"{url}/browser.js", timeout=120
+            ) as response:
                 assert b"export function watchStream" in response.read()
         finally:
             app.terminate()
@@ -227,7 +278,11 @@ def test_a_turn_of_another_run_does_not_split_a_tool_call(db, model):
     @durable.workflow
     async def turn(run, text):
         async with openai.AsyncOpenAI() as client:
-            agent = agents.Agent(name="support", model=agents.OpenAIChatCompletionsModel("mock", client), tools=[refund])
+            agent = agents.Agent(
+                name="support",
+                model=agents.OpenAIChatCompletionsModel("mock", client),
+                tools=[refund],
+            )
             await run_agent(run, agent, text, session=HawserSession("chat", db), stream=True)
 
     assert advance(db, turn, "1", args=["refund 17"]).questions
@@ -255,7 +310,9 @@ def test_a_replay_neither_loads_nor_saves_a_conversation_again(db, crashes):
 
     @durable.workflow
     async def turns(run):
-        first = await agent.run("one", conversation=await store.load("chat") or Conversation(conversation_id="chat"))
+        first = await agent.run(
+            "one", conversation=await store.load("chat") or Conversation(conversation_id="chat")
+        )
         entries = await store.save(first)
         await run.ask("Continue?")
         entries += await store.save(await agent.run("two", conversation=first.conversation))

@@ -19,7 +19,12 @@ numbers = itertools.count()
 
 
 def entry(n: int, text: str = "") -> Any:
-    return {"type": "user", "uuid": f"id-{n}", "timestamp": "2026-12-20T12:00:00Z", "message": {"content": text or f"question {n}"}}
+    return {
+        "type": "user",
+        "uuid": f"id-{n}",
+        "timestamp": "2026-12-20T12:00:00Z",
+        "message": {"content": text or f"question {n}"},
+    }
 
 
 def check_official_suite(hawser: testing.Server) -> None:
@@ -86,27 +91,48 @@ def test_lists_sessions_by_their_summaries(hawser: testing.Server) -> None:
 
 
 @pytest.mark.parametrize(
-    "empty", [{"session_id": ""}, {"session_id": None}, {"project_key": "", "session_id": "p"}, {"subpath": ""}, {"subpath": "/"}]
+    "empty",
+    [
+        {"session_id": ""},
+        {"session_id": None},
+        {"project_key": "", "session_id": "p"},
+        {"subpath": ""},
+        {"subpath": "/"},
+    ],
 )
 def test_an_empty_id_deletes_nothing(hawser: testing.Server, empty: Any) -> None:
     async def run() -> None:
-        store, odd = HawserSessionStore(hawser, prefix=f"claude-{next(numbers)}"), [entry(1, "half \ud83d")]
+        store, odd = (
+            HawserSessionStore(hawser, prefix=f"claude-{next(numbers)}"),
+            [entry(1, "half \ud83d")],
+        )
         key: Any = {"project_key": "p", "session_id": "s"}
         await store.append(key, odd)
         await store.delete(key | empty)
         assert await store.load(key) == odd
-        assert [await store.list_sessions(""), await store.list_subkeys(key | {"session_id": ""})] == [[], []]
+        assert [
+            await store.list_sessions(""),
+            await store.list_subkeys(key | {"session_id": ""}),
+        ] == [[], []]
 
     asyncio.run(run())
 
 
-def test_a_session_continues_in_another_folder(hawser: testing.Server, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_session_continues_in_another_folder(
+    hawser: testing.Server, caplog: pytest.LogCaptureFixture
+) -> None:
     async def run() -> None:
-        here, there = ({"project_key": project_key_for_directory(folder), "session_id": "moved"} for folder in ("/here", "/there"))
+        here, there = (
+            {"project_key": project_key_for_directory(folder), "session_id": "moved"}
+            for folder in ("/here", "/there")
+        )
         await HawserSessionStore(hawser).append(here, [entry(1)])
         assert await HawserSessionStore(hawser).load(there) is None
         assert "another directory" in caplog.text
         await HawserSessionStore(hawser, project=here["project_key"]).append(there, [entry(2)])
-        assert await HawserSessionStore(hawser, project=here["project_key"]).load(there) == [entry(1), entry(2)]
+        assert await HawserSessionStore(hawser, project=here["project_key"]).load(there) == [
+            entry(1),
+            entry(2),
+        ]
 
     asyncio.run(run())

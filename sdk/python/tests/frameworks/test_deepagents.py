@@ -43,7 +43,9 @@ class Scripted(BaseChatModel):
 
     def _generate(self, messages, *_, **__):
         n = sum(message.type == "ai" for message in messages)
-        tool_calls = [{"name": name, "args": args, "id": name} for name, args in self.script[n : n + 1]]
+        tool_calls = [
+            {"name": name, "args": args, "id": name} for name, args in self.script[n : n + 1]
+        ]
         reply = AIMessage("" if tool_calls else messages[-1].text, tool_calls=tool_calls)
         return ChatResult(generations=[ChatGeneration(message=reply)])
 
@@ -75,10 +77,23 @@ def buyer(checkpointer, folder, *, dies=False):
         note("order")
         return f"ordered from {supplier}"
 
-    research = [("search", {}), ("write_file", {"file_path": "/suppliers.md", "content": "Nord"}), ("quote", {})]
-    researcher = {"name": "researcher", "description": "Finds prices.", "system_prompt": "Find prices."}
+    research = [
+        ("search", {}),
+        ("write_file", {"file_path": "/suppliers.md", "content": "Nord"}),
+        ("quote", {}),
+    ]
+    researcher = {
+        "name": "researcher",
+        "description": "Finds prices.",
+        "system_prompt": "Find prices.",
+    }
     return create_deep_agent(
-        Scripted(script=[("task", {"subagent_type": "researcher", "description": "Rope"}), ("order", {"supplier": "Nord"})]),
+        Scripted(
+            script=[
+                ("task", {"subagent_type": "researcher", "description": "Rope"}),
+                ("order", {"supplier": "Nord"}),
+            ]
+        ),
         tools=[search, quote, order],
         subagents=[{**researcher, "model": Scripted(script=research)}],
         interrupt_on={"order": True},
@@ -90,14 +105,21 @@ def buyer(checkpointer, folder, *, dies=False):
 
 def crash(url, prefix, folder):
     agent = buyer(HawserSaver(Hawser(url), prefix=prefix), folder, dies=True)
-    agent.invoke({"messages": ["Order rope."]}, at(user="anna"), context=Customer("anna"), durability="sync")
+    agent.invoke(
+        {"messages": ["Order rope."]}, at(user="anna"), context=Customer("anna"), durability="sync"
+    )
 
 
 def test_one_worker_resumes_the_subagent_and_stops_at_the_approval(saver, start, tmp_path):  # noqa: F811
     def worker():
         other = HawserSaver(saver.hawser, prefix=saver._prefix, ttl=10)
         agent = buyer(other, tmp_path)
-        return other.resume(agent, run=lambda config: agent.invoke(None, config, context=Customer(config["configurable"]["user"])))
+        return other.resume(
+            agent,
+            run=lambda config: agent.invoke(
+                None, config, context=Customer(config["configurable"]["user"])
+            ),
+        )
 
     with worker(), worker():
         killed(start(crash))
@@ -105,9 +127,14 @@ def test_one_worker_resumes_the_subagent_and_stops_at_the_approval(saver, start,
     assert labels(saver, "t")["hawser.asks"] == "Approve order? supplier: Nord"
     assert list(saver.unfinished()) == []
 
-    state = buyer(saver, tmp_path).invoke(Command(resume={"decisions": [{"type": "approve"}]}), at())
+    state = buyer(saver, tmp_path).invoke(
+        Command(resume={"decisions": [{"type": "approve"}]}), at()
+    )
     assert calls(tmp_path, "t") == ["search", "quote", "quote", "order"]
-    assert [message.text for message in state["messages"] if message.type == "tool"] == ["388 EUR for anna", "ordered from Nord"]
+    assert [message.text for message in state["messages"] if message.type == "tool"] == [
+        "388 EUR for anna",
+        "ordered from Nord",
+    ]
     assert list(state["files"]) == ["/suppliers.md"]
 
 

@@ -34,7 +34,9 @@ def work(framework: str, environment: dict[str, str], run: str) -> None:
 
 @pytest.mark.parametrize("kills", [1, pytest.param(200, marks=pytest.mark.full)])
 @pytest.mark.parametrize("framework", FRAMEWORKS)
-def test_repeats_nothing_that_was_recorded(hawser: testing.Server, outside: Outside, framework: str, kills: int) -> None:
+def test_repeats_nothing_that_was_recorded(
+    hawser: testing.Server, outside: Outside, framework: str, kills: int
+) -> None:
     """Kill the process of each run during each of its calls, and again a moment after the call has returned.
 
     New runs start until the number of kills is reached. All started runs are finished.
@@ -57,12 +59,21 @@ def test_repeats_nothing_that_was_recorded(hawser: testing.Server, outside: Outs
             process = processes[run] = new_process(work, framework, environment, run)
             process.start()
             while process.is_alive():
-                version = hawser.agent(f"runs/{run}").show().version if outside.calls[f"{run}/researcher: answer 1"] else None
+                version = (
+                    hawser.agent(f"runs/{run}").show().version
+                    if outside.calls[f"{run}/researcher: answer 1"]
+                    else None
+                )
                 if version and version.labels["run"] == "waiting":
                     # Two searches that are both killed twice can make five deaths in a row, which set the run aside.
                     for question, kept in hawser.agent(f"runs/{run}").load()["questions"].items():
                         if "answer" not in kept:
-                            durable.answer(run, "again" if question == DIED else "yes", question=question, hawser=hawser)
+                            durable.answer(
+                                run,
+                                "again" if question == DIED else "yes",
+                                question=question,
+                                hawser=hawser,
+                            )
                 process.join(0.05)
             if process.exitcode == 0:
                 return
@@ -75,18 +86,29 @@ def test_repeats_nothing_that_was_recorded(hawser: testing.Server, outside: Outs
             list(threads.map(live, some))
             runs += some
     module = importlib.import_module(framework)
-    assert {module.research.result(run, hawser=hawser) for run in runs} == {"found 7, 7, published 7"}
+    assert {module.research.result(run, hawser=hawser) for run in runs} == {
+        "found 7, 7, published 7"
+    }
     assert outside.repeated == []
     assert len(outside.calls) == CALLS * len(runs)
-    print(f"{framework}: {len(killed)} kills, {len(runs)} runs, {outside.calls.total() - len(outside.calls)} calls repeated")  # noqa: T201
+    print(  # noqa: T201
+        f"{framework}: {len(killed)} kills, {len(runs)} runs, {outside.calls.total() - len(outside.calls)} calls repeated"
+    )  # noqa: RUF100, T201
 
 
 @pytest.mark.parametrize("framework", ["langchain", "pydantic_ai"])
-def test_the_example_asks_its_model_once(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, framework: str) -> None:
+def test_the_example_asks_its_model_once(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, framework: str
+) -> None:
     """The second execution replays everything from the record."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     first, second = (output(python(f"durable_{framework}.py", folder=EXAMPLES)) for _ in range(2))
-    said = ["the model is asked", "searching for", "ropes", "knots"]  # the tools print at once, and their lines may mix
+    said = [
+        "the model is asked",
+        "searching for",
+        "ropes",
+        "knots",
+    ]  # the tools print at once, and their lines may mix
     assert [first.count(text) for text in said] == [2, 2, 2, 2]
     assert first.endswith(second)
     assert second.strip() == "facts about ropes and facts about knots"
@@ -105,4 +127,6 @@ def test_the_guides_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
             names["model"] = example["Scripted"]()
         [program] = [found for found in programs if f"hawserdb.{framework}" in found]
         exec(program, names)
-        assert names["research"].run(framework, "What?") == "facts about ropes and facts about knots"
+        assert (
+            names["research"].run(framework, "What?") == "facts about ropes and facts about knots"
+        )

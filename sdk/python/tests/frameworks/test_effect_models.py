@@ -8,7 +8,15 @@ from dataclasses import dataclass
 from decimal import Decimal
 
 import pytest
-from pydantic import BaseModel, ConfigDict, Field, HttpUrl, RootModel, computed_field, field_validator
+from pydantic import (
+    BaseModel,
+    ConfigDict,
+    Field,
+    HttpUrl,
+    RootModel,
+    computed_field,
+    field_validator,
+)
 
 from hawserdb import Hawser, Invalid
 
@@ -55,7 +63,12 @@ LINE = Line(price="9.99", unitCount=3)
     ("value", "as_"),
     [
         (LINE, Line),
-        (Invoice(lines=[LINE], due=datetime.date(2026, 1, 31), link=HttpUrl("https://example.com/1")), Invoice),
+        (
+            Invoice(
+                lines=[LINE], due=datetime.date(2026, 1, 31), link=HttpUrl("https://example.com/1")
+            ),
+            Invoice,
+        ),
         ({"a": [LINE]}, dict[str, list[Line]]),
         (Envelope(LINE), Envelope),
         (RootModel[list[Line]]([LINE]), RootModel[list[Line]]),

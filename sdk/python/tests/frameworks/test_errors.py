@@ -26,7 +26,9 @@ from hawserdb._tasks.calls import is_permanent
 
 MOCK = pathlib.Path(__file__).parents[3] / "errortest" / "mock.js"
 QUESTION = {"model": "m", "max_tokens": 9, "messages": [{"role": "user", "content": "Hello"}]}
-SSL_CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the mock speaks plain HTTP, and loading certificates is slow
+SSL_CONTEXT = ssl.SSLContext(
+    ssl.PROTOCOL_TLS_CLIENT
+)  # the mock speaks plain HTTP, and loading certificates is slow
 
 
 @pytest.fixture(scope="module")
@@ -46,18 +48,31 @@ def in_tokyo():
 
 
 def settings(case):
-    return {"http1": not case["http2"], "http2": case["http2"], "trust_env": False, "timeout": 120, "verify": SSL_CONTEXT}
+    return {
+        "http1": not case["http2"],
+        "http2": case["http2"],
+        "trust_env": False,
+        "timeout": 120,
+        "verify": SSL_CONTEXT,
+    }
 
 
 def with_openai(case):
-    with openai.OpenAI(base_url=case["url"], api_key="none", max_retries=0, http_client=httpx2.Client(**settings(case))) as client:
+    with openai.OpenAI(
+        base_url=case["url"],
+        api_key="none",
+        max_retries=0,
+        http_client=httpx2.Client(**settings(case)),
+    ) as client:
         list(client.chat.completions.create(**QUESTION, stream=case["stream"]))
 
 
 def with_async_openai(case):
     async def ask():
         http = httpx2.AsyncClient(**settings(case))
-        async with openai.AsyncOpenAI(base_url=case["url"], api_key="none", max_retries=0, http_client=http) as client:
+        async with openai.AsyncOpenAI(
+            base_url=case["url"], api_key="none", max_retries=0, http_client=http
+        ) as client:
             async for _ in await client.chat.completions.create(**QUESTION, stream=case["stream"]):
                 pass
 
@@ -66,15 +81,27 @@ def with_async_openai(case):
 
 def with_anthropic(case):
     http = httpx2.Client(**settings(case))
-    with anthropic.Anthropic(base_url=case["url"], api_key="none", max_retries=0, http_client=http) as client:
+    with anthropic.Anthropic(
+        base_url=case["url"], api_key="none", max_retries=0, http_client=http
+    ) as client:
         list(client.messages.create(**QUESTION, stream=case["stream"]))
 
 
 def with_google(case):
     options = {"base_url": case["url"], "httpx_client": httpx.Client(**settings(case))}
-    options |= {key: {"verify": SSL_CONTEXT, "ssl": SSL_CONTEXT} for key in ("client_args", "async_client_args")}
-    with options["httpx_client"], genai.Client(api_key="none", vertexai=False, http_options=options) as client:
-        ask = client.models.generate_content_stream if case["stream"] else client.models.generate_content
+    options |= {
+        key: {"verify": SSL_CONTEXT, "ssl": SSL_CONTEXT}
+        for key in ("client_args", "async_client_args")
+    }
+    with (
+        options["httpx_client"],
+        genai.Client(api_key="none", vertexai=False, http_options=options) as client,
+    ):
+        ask = (
+            client.models.generate_content_stream
+            if case["stream"]
+            else client.models.generate_content
+        )
         list(ask(model="m", contents="Hello"))
 
 
@@ -121,7 +148,11 @@ def test_agrees_with_the_table(cases, call, api, has_http2):
         wrapped.__cause__ = failed.value
         for error in (failed.value, wrapped):
             is_retried = not is_permanent(error)
-            got = (is_transient(error), is_retried, is_retried and CallPolicy("model")._may_repeat(error))
+            got = (
+                is_transient(error),
+                is_retried,
+                is_retried and CallPolicy("model")._may_repeat(error),
+            )
             want = (case["transient"], case["transient"], case["notExecuted"])
             if got != want or not case["minWait"] <= retry_after(error) <= case["maxWait"]:
                 wrong.append(

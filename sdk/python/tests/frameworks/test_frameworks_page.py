@@ -30,10 +30,12 @@ def test_the_page_says_what_is_tested() -> None:
     for _, _, release, suite, ours in rows[1:]:
         assert release.strip(" `") in manifests
         for number, file in LINK.findall(suite):
-            assert re.search(rf"(== |toBe\(|equal\(cases, ){number}\b", (ROOT / file).read_text()), (
-                f"{file} does not check for {number}"
-            )
+            assert re.search(
+                rf"(== |toBe\(|equal\(cases, ){number}\b", (ROOT / file).read_text()
+            ), f"{file} does not check for {number}"
         assert LINK.search(ours)
         for number, file in LINK.findall(ours):
             found = len(TEST.findall((ROOT / file).read_text()))
-            assert found >= int(number), f"{PAGE} says that {file} has {number} tests; it has {found}"
+            assert found >= int(number), (
+                f"{PAGE} says that {file} has {number} tests; it has {found}"
+            )

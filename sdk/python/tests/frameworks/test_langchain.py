@@ -49,7 +49,10 @@ class Scripted(BaseChatModel):
 
 
 def calls(**arguments: dict[str, Any]) -> AIMessage:
-    return AIMessage("", tool_calls=[{"name": name, "args": args, "id": name} for name, args in arguments.items()])
+    return AIMessage(
+        "",
+        tool_calls=[{"name": name, "args": args, "id": name} for name, args in arguments.items()],
+    )
 
 
 def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
@@ -67,7 +70,12 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
     async def move(to: str, runtime: ToolRuntime) -> Command[Any]:
         """Move."""
         made.append("move")
-        return Command(update={"place": to, "messages": [ToolMessage("moved", tool_call_id=runtime.tool_call_id)]})
+        return Command(
+            update={
+                "place": to,
+                "messages": [ToolMessage("moved", tool_call_id=runtime.tool_call_id)],
+            }
+        )
 
     @tool
     async def sink() -> str:
@@ -78,7 +86,11 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
     async def sail(run: durable.AsyncRun) -> list[Any]:
         middleware = [HawserMiddleware(run, ask=["sink"])]
         agent: Any = create_agent(
-            Scripted(answer=answer), [move, sink], middleware=middleware, state_schema=State, response_format=Rope
+            Scripted(answer=answer),
+            [move, sink],
+            middleware=middleware,
+            state_schema=State,
+            response_format=Rope,
         )
         with pytest.raises(TypeError, match=r"await agent.ainvoke"):
             agent.invoke({"messages": [("user", "Go!")]})
@@ -93,7 +105,12 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
         durable.answer("harbour", reply, question=question, hawser=hawser)
     with hawser.agent("runs/harbour").claim(ttl=60) as own:
         assert sail._continue(own) == ["port", 7, "yes"]
-    assert made == ["answer []", "answer []", "move", "answer ['moved', 'A person has refused this call.']"]
+    assert made == [
+        "answer []",
+        "answer []",
+        "move",
+        "answer ['moved', 'A person has refused this call.']",
+    ]
 
 
 @pytest.mark.parametrize("is_async", [False, True])
@@ -112,11 +129,24 @@ def test_summaries_are_recorded(hawser: testing.Server, is_async: bool) -> None:
 
     def agent(run: Any, key: str) -> Any:
         answers = iter(
-            [*(AIMessage("", tool_calls=[{"name": "look", "args": {}, "id": f"{key}{n}"}]) for n in range(2)), AIMessage("done")]
+            [
+                *(
+                    AIMessage("", tool_calls=[{"name": "look", "args": {}, "id": f"{key}{n}"}])
+                    for n in range(2)
+                ),
+                AIMessage("done"),
+            ]
         )
-        summaries = SummarizationMiddleware(Scripted(answer=summarize), trigger=("messages", 3), keep=("messages", 2))
+        summaries = SummarizationMiddleware(
+            Scripted(answer=summarize), trigger=("messages", 3), keep=("messages", 2)
+        )
         middleware: list[Any] = [summaries, HawserMiddleware(run, key=key)]
-        return create_agent(Scripted(answer=lambda _: next(answers)), [look], middleware=middleware, checkpointer=InMemorySaver())
+        return create_agent(
+            Scripted(answer=lambda _: next(answers)),
+            [look],
+            middleware=middleware,
+            checkpointer=InMemorySaver(),
+        )
 
     given = ({"messages": ["Go!"]}, {"configurable": {"thread_id": "1"}})
 
@@ -124,25 +154,44 @@ def test_summaries_are_recorded(hawser: testing.Server, is_async: bool) -> None:
         return [[list(agent(run, key).invoke(*given)) for key in "ab"], run.ask("Good?")]
 
     async def awork(run: durable.AsyncRun) -> Any:
-        return [list(map(list, await asyncio.gather(*(agent(run, key).ainvoke(*given) for key in "ab")))), await run.ask("Good?")]
+        return [
+            list(
+                map(list, await asyncio.gather(*(agent(run, key).ainvoke(*given) for key in "ab")))
+            ),
+            await run.ask("Good?"),
+        ]
 
-    assert finish(hawser, durable.workflow(awork if is_async else work), ("Good?", "yes")) == [[["messages"]] * 2, "yes"]
+    assert finish(hawser, durable.workflow(awork if is_async else work), ("Good?", "yes")) == [
+        [["messages"]] * 2,
+        "yes",
+    ]
     assert made == ["summary"] * 4
 
 
-def test_takes_a_json_schema_and_records_the_models_of_other_middleware(hawser: testing.Server) -> None:
+def test_takes_a_json_schema_and_records_the_models_of_other_middleware(
+    hawser: testing.Server,
+) -> None:
     made: list[str] = []
-    schema = {"title": "Rope", "description": "A rope.", "type": "object", "properties": {"length": {"type": "integer"}}}
+    schema = {
+        "title": "Rope",
+        "description": "A rope.",
+        "type": "object",
+        "properties": {"length": {"type": "integer"}},
+    }
 
     @wrap_model_call
     def route(request: Any, handler: Any) -> Any:
-        Scripted(answer=lambda _: (made.append("route"), AIMessage("small"))[1]).invoke("Which model?")
+        Scripted(answer=lambda _: (made.append("route"), AIMessage("small"))[1]).invoke(
+            "Which model?"
+        )
         return handler(request)
 
     @durable.workflow
     def work(run: durable.Run) -> Any:
         model = Scripted(answer=lambda _: calls(Rope={"length": 7}))
-        agent: Any = create_agent(model, [], response_format=schema, middleware=[route, HawserMiddleware(run)])
+        agent: Any = create_agent(
+            model, [], response_format=schema, middleware=[route, HawserMiddleware(run)]
+        )
         return [agent.invoke({"messages": ["Go!"]})["structured_response"], run.ask("Good?")]
 
     assert finish(hawser, work, ("Good?", "yes")) == [{"length": 7}, "yes"]
@@ -153,7 +202,10 @@ def test_a_step_of_other_middleware_is_retried_as_a_whole(hawser: testing.Server
     verdicts = iter(["?", "fine"])
 
     def judge() -> None:
-        assert Scripted(answer=lambda _: AIMessage(next(verdicts))).invoke("Is it fine?").text == "fine"
+        assert (
+            Scripted(answer=lambda _: AIMessage(next(verdicts))).invoke("Is it fine?").text
+            == "fine"
+        )
 
     @durable.workflow
     def work(run: durable.Run) -> Any:
@@ -162,7 +214,11 @@ def test_a_step_of_other_middleware_is_retried_as_a_whole(hawser: testing.Server
             run.step("judge", judge, retries=1, pause=0)
             return handler(request)
 
-        agent: Any = create_agent(Scripted(answer=lambda _: AIMessage("done")), [], middleware=[check, HawserMiddleware(run)])
+        agent: Any = create_agent(
+            Scripted(answer=lambda _: AIMessage("done")),
+            [],
+            middleware=[check, HawserMiddleware(run)],
+        )
         return agent.invoke({"messages": ["Go!"]})["messages"][-1].text
 
     assert finish(hawser, work) == "done"
@@ -179,7 +235,11 @@ def test_other_agents_of_the_process_are_left_alone(hawser: testing.Server) -> N
 
     @durable.workflow
     def work(run: durable.Run) -> Any:
-        model = Scripted(answer=lambda messages: AIMessage(messages[-1].text) if messages[1:] else calls(delegate={}))
+        model = Scripted(
+            answer=lambda messages: (
+                AIMessage(messages[-1].text) if messages[1:] else calls(delegate={})
+            )
+        )
         agent: Any = create_agent(model, [delegate], middleware=[HawserMiddleware(run)])
         return agent.invoke({"messages": ["Go!"]})["messages"][-1].text
 

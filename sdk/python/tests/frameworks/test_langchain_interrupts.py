@@ -51,7 +51,12 @@ class Shop:
             self.refunds.append("refund")
 
         approval = [HumanInTheLoopMiddleware({"refund": True})] if self.has_approval else []
-        return create_agent(Model(), [refund], middleware=[*approval, HawserMiddleware(run)], checkpointer=InMemorySaver())
+        return create_agent(
+            Model(),
+            [refund],
+            middleware=[*approval, HawserMiddleware(run)],
+            checkpointer=InMemorySaver(),
+        )
 
     def _functions(self):
         def blocking(run):
@@ -63,7 +68,9 @@ class Shop:
         async def converse(run):
             agent = self._agent(run)
             if "__interrupt__" in await agent.ainvoke({"messages": ["Refund!"]}, CONFIG):
-                await agent.ainvoke(Command(resume={"decisions": [{"type": await run.ask("Refund?")}]}), CONFIG)
+                await agent.ainvoke(
+                    Command(resume={"decisions": [{"type": await run.ask("Refund?")}]}), CONFIG
+                )
             await run.ask("Good?")
 
         async def in_branch(run):
@@ -82,7 +89,9 @@ def test_a_rejected_call_needs_a_person_after_its_approval_is_removed(hawser, wa
         assert execute(hawser, shop.workflow, shop.id) == ["Good?"]
         durable.answer(shop.id, "yes", hawser=hawser)
     shop.has_approval = False
-    assert execute(hawser, shop.workflow, shop.id) == ["The agent wants to call refund with {} (c1). Allow it?"]
+    assert execute(hawser, shop.workflow, shop.id) == [
+        "The agent wants to call refund with {} (c1). Allow it?"
+    ]
     durable.answer(shop.id, "no", hawser=hawser)
     execute(hawser, shop.workflow, shop.id)
     assert shop.refunds == []

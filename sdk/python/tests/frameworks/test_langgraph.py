@@ -50,7 +50,11 @@ def check_official_suite(hawser: testing.Server) -> None:
     report = asyncio.run(validate(savers))
     assert [failure for result in report.results.values() for failure in result.failures] == []
     assert report.passed_all()
-    assert [name for name, result in report.results.items() if result.tests_skipped or not result.detected] == []
+    assert [
+        name
+        for name, result in report.results.items()
+        if result.tests_skipped or not result.detected
+    ] == []
     assert sum(result.tests_passed for result in report.results.values()) == 81
 
 
@@ -62,16 +66,29 @@ def test_passes_the_official_suite_while_leaders_are_killed() -> None:
     with testing.server(nodes=3) as cluster, Outages(cluster) as outages:
         while outages.kills < 5:
             check_official_suite(cluster)
-            assert story(HawserSaver(cluster, prefix=next(prefixes)), "async") == story(InMemorySaver(), "async")
+            assert story(HawserSaver(cluster, prefix=next(prefixes)), "async") == story(
+                InMemorySaver(), "async"
+            )
 
 
 def config(thread: str = "thread", id: str | None = None) -> RunnableConfig:  # noqa: A002
-    return {"configurable": {"thread_id": thread, "checkpoint_ns": "", **({"checkpoint_id": id} if id else {})}}
+    return {
+        "configurable": {
+            "thread_id": thread,
+            "checkpoint_ns": "",
+            **({"checkpoint_id": id} if id else {}),
+        }
+    }
 
 
 def put(saver: HawserSaver, parent: RunnableConfig, number: int) -> RunnableConfig:
     """Save a checkpoint whose id and only value are a number."""
-    checkpoint = {**empty_checkpoint(), "id": f"{number:03}", "channel_values": {"n": number}, "channel_versions": {"n": number}}
+    checkpoint = {
+        **empty_checkpoint(),
+        "id": f"{number:03}",
+        "channel_values": {"n": number},
+        "channel_versions": {"n": number},
+    }
     return saver.put(parent, checkpoint, {"source": "loop", "step": number}, {"n": number})
 
 
@@ -81,7 +98,9 @@ def written(saver: HawserSaver, config: RunnableConfig) -> list[Any]:
     return [(channel, value) for _, channel, value in found.pending_writes or []]
 
 
-def test_writes_may_come_after_the_next_checkpoint_or_before_their_own(saver: HawserSaver, hawser: testing.Server) -> None:
+def test_writes_may_come_after_the_next_checkpoint_or_before_their_own(
+    saver: HawserSaver, hawser: testing.Server
+) -> None:
     first = put(saver, config(), 1)
     second = put(saver, first, 2)
     saver.put_writes(first, [("n", "late")], "task")
@@ -110,7 +129,9 @@ def test_a_pruned_thread_goes_on(saver: HawserSaver, hawser: testing.Server) -> 
         assert crew(reader).get_state(config()).values == before
         assert len(list(reader.list(config()))) == 1
         assert reader.get_tuple(first.config) is None
-    assert graph.invoke(Command(resume="yes"), config())["log"][: len(before["log"])] == before["log"]
+    assert (
+        graph.invoke(Command(resume="yes"), config())["log"][: len(before["log"])] == before["log"]
+    )
     assert hawser.agent(f"{saver._prefix}/thread").show().versions < 12
 
 
@@ -125,12 +146,16 @@ def test_a_thread_goes_back_to_before_a_run(saver: HawserSaver) -> None:
     assert graph.invoke({"n": 3}, config()) == {"n": 6}
 
 
-def test_a_late_write_brings_no_deleted_thread_back(saver: HawserSaver, hawser: testing.Server) -> None:
+def test_a_late_write_brings_no_deleted_thread_back(
+    saver: HawserSaver, hawser: testing.Server
+) -> None:
     first = put(saver, config(), 1)
     HawserSaver(hawser, prefix=saver._prefix).delete_thread("thread")
     saver.put_writes(first, [("n", "late")], "task")
     assert saver.get_tuple(config()) is None
-    assert list(hawser.agents(saver._prefix)) == [] or all(agent.version is None for agent in hawser.agents(saver._prefix))
+    assert list(hawser.agents(saver._prefix)) == [] or all(
+        agent.version is None for agent in hawser.agents(saver._prefix)
+    )
 
 
 def test_two_processes_write_to_one_thread(saver: HawserSaver, hawser: testing.Server) -> None:
@@ -181,10 +206,17 @@ def test_one_of_two_runs_at_once_goes_on(
         counting(mine, []).invoke({"n": 0}, config())
 
     def overtake() -> None:
-        with concurrent.futures.ThreadPoolExecutor() as pool, pytest.raises(ConcurrentRun, match="Run the graph again"):
-            pool.submit(counting(other, [lambda: pytest.fail("a node ran")]).invoke, {"n": 30}, config()).result()
+        with (
+            concurrent.futures.ThreadPoolExecutor() as pool,
+            pytest.raises(ConcurrentRun, match="Run the graph again"),
+        ):
+            pool.submit(
+                counting(other, [lambda: pytest.fail("a node ran")]).invoke, {"n": 30}, config()
+            ).result()
 
-    assert counting(mine, [overtake, overtake]).invoke({"n": 0}, config(), durability="sync") == {"n": 3}
+    assert counting(mine, [overtake, overtake]).invoke({"n": 0}, config(), durability="sync") == {
+        "n": 3
+    }
     graph = counting(mine, [])
     assert graph.get_state(config()).values == {"n": 3}
     assert graph.invoke({"n": 3}, config()) == {"n": 6}
@@ -206,7 +238,10 @@ def test_the_next_worker_waits_for_the_owner(saver: HawserSaver, hawser: testing
     with concurrent.futures.ThreadPoolExecutor() as pool:
         with saver.own("thread"):
             second = pool.submit(work)
-            with pytest.raises(Busy), HawserSaver(hawser, prefix=saver._prefix).own("thread", timeout=0.1):
+            with (
+                pytest.raises(Busy),
+                HawserSaver(hawser, prefix=saver._prefix).own("thread", timeout=0.1),
+            ):
                 pass
             with pytest.raises(Fenced):
                 counting(HawserSaver(hawser, prefix=saver._prefix), []).invoke({"n": 0}, config())
@@ -263,7 +298,9 @@ def test_async_methods(saver: HawserSaver) -> None:
 
 @pytest.mark.parametrize("durability", ["async", "sync", "exit"])
 def test_tells_what_the_saver_in_memory_tells(saver: HawserSaver, durability: str) -> None:
-    for mine, reference in zip(story(saver, durability), story(InMemorySaver(), durability), strict=True):
+    for mine, reference in zip(
+        story(saver, durability), story(InMemorySaver(), durability), strict=True
+    ):
         assert mine == reference
 
 
@@ -274,7 +311,9 @@ def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
     first = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
     with first, first.stdout as output:
         assert next(output) == "answering What is a rope?\n"
-        with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as second:
+        with subprocess.Popen(
+            command, env=environment, stdout=subprocess.PIPE, text=True
+        ) as second:
             assert next(output) == "answering What is a knot?\n"
             first.kill()
             rest, _ = second.communicate(timeout=120)
@@ -308,10 +347,16 @@ def ask(_state: Asked) -> Asked:
 
 
 @pytest.mark.parametrize("is_inner", [False, True])
-def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is_inner: bool) -> None:
+def test_people_answer_interrupts(
+    saver: HawserSaver, hawser: testing.Server, is_inner: bool
+) -> None:
     """The cluster lists an interrupted thread with its question, and the graph resumes with the answer that is given there."""
-    node = StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile() if is_inner else ask
-    graph = StateGraph(Asked).add_node("node", node).add_edge(START, "node").compile(checkpointer=saver)
+    node = (
+        StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile() if is_inner else ask
+    )
+    graph = (
+        StateGraph(Asked).add_node("node", node).add_edge(START, "node").compile(checkpointer=saver)
+    )
     config: RunnableConfig = {"configurable": {"thread_id": "1 ö"}}
     graph.invoke({"log": []}, config)
     answered = HawserSaver(hawser, prefix=saver._prefix).answered()
@@ -329,7 +374,9 @@ def test_people_answer_interrupts(saver: HawserSaver, hawser: testing.Server, is
 
 def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Server) -> None:
     """A write to an older checkpoint may arrive after the question. The thread keeps its question, and accepts the answer."""
-    graph = StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile(checkpointer=saver)
+    graph = (
+        StateGraph(Asked).add_node("ask", ask).add_edge(START, "ask").compile(checkpointer=saver)
+    )
     config: RunnableConfig = {"configurable": {"thread_id": "late"}}
     graph.invoke({"log": []}, config)
     before = list(saver.list(config))[-1]
@@ -339,9 +386,17 @@ def test_a_late_write_hides_no_question(saver: HawserSaver, hawser: testing.Serv
     assert graph.invoke(None, config)["__interrupt__"][0].value == {"sure": True}
 
 
-def test_several_questions_and_encrypted_ones_are_for_the_program(saver: HawserSaver, hawser: testing.Server) -> None:
+def test_several_questions_and_encrypted_ones_are_for_the_program(
+    saver: HawserSaver, hawser: testing.Server
+) -> None:
     """The cluster rejects an answer that it cannot route to one task, and writes no plaintext into an encrypted thread."""
-    both = StateGraph(Asked).add_node("a", ask).add_node("b", ask).add_edge(START, "a").add_edge(START, "b")
+    both = (
+        StateGraph(Asked)
+        .add_node("a", ask)
+        .add_node("b", ask)
+        .add_edge(START, "a")
+        .add_edge(START, "b")
+    )
     both.compile(checkpointer=saver).invoke({"log": []}, {"configurable": {"thread_id": "two"}})
     (found,) = waiting(saver)
     with pytest.raises(HawserError, match="2 open questions"):
@@ -356,9 +411,15 @@ def test_several_questions_and_encrypted_ones_are_for_the_program(saver: HawserS
 
 
 def waiting(saver: HawserSaver) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = saver.hawser.call("GET", "waiting", query={"prefix": saver._prefix}).json()["waiting"]
+    found: list[dict[str, Any]] = saver.hawser.call(
+        "GET", "waiting", query={"prefix": saver._prefix}
+    ).json()["waiting"]
     return found
 
 
 def reply(hawser: testing.Server, found: dict[str, Any], answer: Any) -> None:
-    hawser.call("POST", "answers/" + found["agent"], body=json.dumps({"version": found["number"], "answer": answer}).encode())
+    hawser.call(
+        "POST",
+        "answers/" + found["agent"],
+        body=json.dumps({"version": found["number"], "answer": answer}).encode(),
+    )

@@ -59,15 +59,28 @@ def line(saver, b=lambda _: {"log": ["b"]}, state=State):
 def results(saver, thread=THREAD):
     """Return the results in a thread's history, and check that all ways of reading a checkpoint agree."""
     for listed in saver.list(thread):
-        older = {"filter": {"step": listed.metadata["step"]}, "before": at("t", checkpoint_id=listed.checkpoint["id"] + "0")}
-        for read in (saver.get_tuple(listed.config), next(saver.list(listed.config)), next(saver.list(thread, **older, limit=1))):
+        older = {
+            "filter": {"step": listed.metadata["step"]},
+            "before": at("t", checkpoint_id=listed.checkpoint["id"] + "0"),
+        }
+        for read in (
+            saver.get_tuple(listed.config),
+            next(saver.list(listed.config)),
+            next(saver.list(thread, **older, limit=1)),
+        ):
             assert read.pending_writes == listed.pending_writes
-    return [[each.result for each in state.tasks] for state in line(saver).get_state_history(thread)]
+    return [
+        [each.result for each in state.tasks] for state in line(saver).get_state_history(thread)
+    ]
 
 
 def carriers(saver):
     """Return the steps after the input whose checkpoints carry writes."""
-    return {int(version.labels["step"]) for version in saver.agent("t").versions() if "carries" in version.labels} - {0}
+    return {
+        int(version.labels["step"])
+        for version in saver.agent("t").versions()
+        if "carries" in version.labels
+    } - {0}
 
 
 @pytest.mark.parametrize("way", ["invoke", "ainvoke", "stream"])
@@ -76,7 +89,14 @@ def test_a_step_needs_one_save_and_keeps_its_result(saver, way):
     if way == "ainvoke":
         asyncio.run(graph.ainvoke(INPUT, THREAD, durability="sync"))
     else:
-        list(getattr(graph, way)(INPUT, THREAD, durability="sync", stream_mode="messages" if way == "stream" else "values"))
+        list(
+            getattr(graph, way)(
+                INPUT,
+                THREAD,
+                durability="sync",
+                stream_mode="messages" if way == "stream" else "values",
+            )
+        )
     assert saver.agent("t").show().head == len(RESULTS)
     saver.copy_thread("t", "copy")
     assert results(saver) == results(other(saver)) == results(saver, at("copy")) == RESULTS
@@ -94,7 +114,9 @@ def test_a_checkpoint_waits_for_the_writes_that_it_has_overtaken(saver):
             until(lambda: START in task_path or config["configurable"]["checkpoint_id"] in parents)
             super().put_writes(config, writes, task_id, task_path)
 
-    line(Swapping(saver.hawser, prefix=saver._prefix, ttl=600)).invoke(INPUT, THREAD, durability="sync")
+    line(Swapping(saver.hawser, prefix=saver._prefix, ttl=600)).invoke(
+        INPUT, THREAD, durability="sync"
+    )
     assert saver.agent("t").show().head == len(RESULTS)
 
 
@@ -123,14 +145,25 @@ def test_a_rollback_undoes_carried_writes(saver):
 
 
 def test_large_writes_are_saved_before_the_next_checkpoint(saver):
-    line(saver, lambda _: {"log": ["b" * _thread.MAX_CARRIED]}).invoke(INPUT, THREAD, durability="sync")
-    assert [version.labels["step"] for version in saver.agent("t").versions()] == ["2", "1", "1", "0", "-1"]
+    line(saver, lambda _: {"log": ["b" * _thread.MAX_CARRIED]}).invoke(
+        INPUT, THREAD, durability="sync"
+    )
+    assert [version.labels["step"] for version in saver.agent("t").versions()] == [
+        "2",
+        "1",
+        "1",
+        "0",
+        "-1",
+    ]
     assert carriers(saver) == {1}
 
 
 def test_writes_that_langgraph_waits_for_are_not_held(saver):
     class Deltas(TypedDict):
-        log: Annotated[list, DeltaChannel(lambda old, writes: [*old, *(item for write in writes for item in write)])]
+        log: Annotated[
+            list,
+            DeltaChannel(lambda old, writes: [*old, *(item for write in writes for item in write)]),
+        ]
 
     assert line(saver, state=Deltas).invoke(INPUT, THREAD, durability="sync") == {"log": ["a", "b"]}
     for threads in (1, 2):
@@ -149,7 +182,9 @@ def test_interrupts_answers_and_errors_are_not_held(saver):
     assert line(other(saver)).get_state(THREAD).tasks[0].error
 
 
-@pytest.mark.parametrize(("reduce", "error"), [(lambda: 1 / 0, ZeroDivisionError), (object, TypeError)])
+@pytest.mark.parametrize(
+    ("reduce", "error"), [(lambda: 1 / 0, ZeroDivisionError), (object, TypeError)]
+)
 def test_writes_are_saved_if_the_next_checkpoint_fails(saver, monkeypatch, reduce, error):
     class Failing(TypedDict):
         log: Annotated[list, lambda old, new: reduce() if new == ["b"] else old + new]
@@ -184,12 +219,18 @@ def finish_then(saver, shape, first, second):
     """Return a graph that calls ``first`` in one task, and ``second`` in another."""
     if shape == "functional":
         step = task(first)
-        return entrypoint(checkpointer=saver)(lambda _: {"log": step(None).result()["log"] + second(None)["log"]})
+        return entrypoint(checkpointer=saver)(
+            lambda _: {"log": step(None).result()["log"] + second(None)["log"]}
+        )
     builder = StateGraph(State).add_node("first", first).add_node("second", second)
     if shape == "send":
-        builder.add_conditional_edges(START, lambda _: [Send("first", INPUT), Send("second", INPUT)])
+        builder.add_conditional_edges(
+            START, lambda _: [Send("first", INPUT), Send("second", INPUT)]
+        )
     else:
-        builder.add_edge(START, "first").add_edge("first" if shape in ("line", "unread") else START, "second")
+        builder.add_edge(START, "first").add_edge(
+            "first" if shape in ("line", "unread") else START, "second"
+        )
     if shape == "subgraph":
         builder = StateGraph(State).add_node("inner", builder.compile()).add_edge(START, "inner")
     return builder.compile(checkpointer=saver)
@@ -200,12 +241,16 @@ def crash(url, prefix, shape):
     saver = HawserSaver(Hawser(url), prefix=prefix)
 
     def die(_):
-        until(lambda: "finished" in str([each.pending_writes for each in other(saver).list(THREAD)]))
+        until(
+            lambda: "finished" in str([each.pending_writes for each in other(saver).list(THREAD)])
+        )
         os.kill(os.getpid(), signal.SIGKILL)
 
     graph = finish_then(saver, shape, lambda _: {"log": ["finished"]}, die)
     if shape == "unread":
-        for update in graph.stream(INPUT, THREAD, durability="sync", stream_mode=["updates", "messages"]):
+        for update in graph.stream(
+            INPUT, THREAD, durability="sync", stream_mode=["updates", "messages"]
+        ):
             die(update)
     _thread.CARRY_WAIT = _scope.WRITES_WAIT = 600
     graph.invoke(INPUT, THREAD, durability="sync")
@@ -220,7 +265,9 @@ def test_a_finished_task_survives_a_kill(hawser, shape):
     code = process.exitcode
     process.kill()
     assert code == -signal.SIGKILL
-    graph = finish_then(saver, shape, lambda _: {"log": ["repeated"]}, lambda _: {"log": ["second"]})
+    graph = finish_then(
+        saver, shape, lambda _: {"log": ["repeated"]}, lambda _: {"log": ["second"]}
+    )
     assert graph.invoke(None, THREAD) == {"log": ["finished", "second"]}
 
 

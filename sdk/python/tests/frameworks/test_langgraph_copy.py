@@ -39,7 +39,10 @@ numbers = itertools.count()
 @pytest.fixture(scope="module")
 def server() -> Iterator[str]:
     """A PostgreSQL for all tests."""
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, postgres(folder + "/") as address:
+    with (
+        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder,
+        postgres(folder + "/") as address,
+    ):
         yield address
 
 
@@ -80,7 +83,13 @@ def command(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> int:
 
 
 def where(thread: str, id: str = "") -> Any:  # noqa: A002
-    return {"configurable": {"thread_id": thread, "checkpoint_ns": "", **({"checkpoint_id": id} if id else {})}}
+    return {
+        "configurable": {
+            "thread_id": thread,
+            "checkpoint_ns": "",
+            **({"checkpoint_id": id} if id else {}),
+        }
+    }
 
 
 def fill(saver: BaseCheckpointSaver[Any], threads: int, checkpoints: int) -> None:
@@ -95,7 +104,9 @@ def fill(saver: BaseCheckpointSaver[Any], threads: int, checkpoints: int) -> Non
                 "channel_values": values,
                 "channel_versions": {"notes": number},
             }
-            config = saver.put(config, checkpoint, {"source": "loop", "step": number}, {"notes": number})
+            config = saver.put(
+                config, checkpoint, {"source": "loop", "step": number}, {"notes": number}
+            )
             saver.put_writes(config, [("notes", [f"note {number}"])], "task", "path")
 
 
@@ -110,7 +121,10 @@ def copies(target: HawserSaver) -> list[str]:
 
 
 def test_a_copy_tells_what_the_source_tells(
-    address: str, target: HawserSaver, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    address: str,
+    target: HawserSaver,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     """Copy forks, interrupts, subgraphs and delta channels. The graph continues from the copy as it does from the source."""
     with opened(address) as source:
@@ -154,14 +168,20 @@ def test_a_second_run_takes_what_is_new(address: str, target: HawserSaver) -> No
 
         begin = list(source.list(where("thread")))[-2]
         source.put_writes(begin.config, [("log", ["late"])], "late")
-        assert any("history of 'log'" in problem for problem in verify_threads(source, target).problems)
-        assert copy_threads(source, target).problems == verify_threads(source, target).problems == []
+        assert any(
+            "history of 'log'" in problem for problem in verify_threads(source, target).problems
+        )
+        assert (
+            copy_threads(source, target).problems == verify_threads(source, target).problems == []
+        )
         saved = copies(target)
         assert copy_threads(source, target).checkpoints == 0
         assert copies(target) == saved
 
 
-def test_a_killed_copy_is_continued(address: str, hawser: testing.Server, target: HawserSaver) -> None:
+def test_a_killed_copy_is_continued(
+    address: str, hawser: testing.Server, target: HawserSaver
+) -> None:
     """Kill the process that copies, with kill -9, while it saves. The second run copies the rest, and nothing twice."""
     with opened(address) as source:
         fill(source, 5, 30)
@@ -177,11 +197,15 @@ with __main__.source(sys.argv[1]) as saver:
     copy_threads(saver, HawserSaver(prefix=sys.argv[2]), progress=progress)
 """
     environment = {**os.environ, "HAWSER_URL": hawser.url}
-    killed = subprocess.run([sys.executable, "-c", program, address, target._prefix], env=environment, timeout=120)
+    killed = subprocess.run(
+        [sys.executable, "-c", program, address, target._prefix], env=environment, timeout=120
+    )
     assert killed.returncode == -9
     assert 50 <= len(copies(target)) < 150
     with opened(address) as source:
-        assert copy_threads(source, target).problems == verify_threads(source, target).problems == []
+        assert (
+            copy_threads(source, target).problems == verify_threads(source, target).problems == []
+        )
     assert len(copies(target)) == len({*copies(target)}) == 150
 
 
@@ -191,7 +215,11 @@ def test_a_copy_goes_on_when_the_leader_is_killed(tmp_path: pathlib.Path) -> Non
         fill(source, 5, 30)
         target = HawserSaver(Hawser(cluster.url, timeout=60))
         report = copy_threads(
-            source, target, progress=lambda done: done.checkpoints > 50 and not next(kills) and cluster.kill_leader()
+            source,
+            target,
+            progress=lambda done: (
+                done.checkpoints > 50 and not next(kills) and cluster.kill_leader()
+            ),
         )
         assert next(kills) > 1
         assert (report.checkpoints, report.problems) == (150, [])
@@ -230,7 +258,11 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
         for thread in ("mine", "other"):
             crew(source).invoke({"messages": ["first"]}, where(thread))
         for none in ([], [""]):
-            assert copy_threads(source, target, threads=none).threads == verify_threads(source, target, threads=none).threads == 0
+            assert (
+                copy_threads(source, target, threads=none).threads
+                == verify_threads(source, target, threads=none).threads
+                == 0
+            )
         copy_threads(source, target)
         crew(target).invoke(Command(resume="here"), where("mine"))
         assert copy_threads(source, target).problems == []  # nothing to copy
@@ -238,7 +270,10 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
             crew(source).invoke(Command(resume="there"), where(thread))
         problems = copy_threads(source, target, threads=["mine"]).problems
         assert len(problems) == 2  # the subgraph reports a separate problem
-        assert all("the thread has changed in both Hawser and the source" in problem for problem in problems)
+        assert all(
+            "the thread has changed in both Hawser and the source" in problem
+            for problem in problems
+        )
         assert copy_threads(source, target, threads=["other"]).problems == []
     assert crew(target).get_state(where("mine")).values["answer"] == "here"
     assert crew(target).get_state(where("other")).values["answer"] == "there"
@@ -247,7 +282,12 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
 def test_threads_of_javascript_are_left(address: str, target: HawserSaver) -> None:
     """LangGraph.js could not read a copy of its threads."""
     with opened(address) as source:
-        checkpoint = {**empty_checkpoint(), "v": 4, "channel_values": {"n": 1}, "channel_versions": {"n": 1}}
+        checkpoint = {
+            **empty_checkpoint(),
+            "v": 4,
+            "channel_values": {"n": 1},
+            "channel_versions": {"n": 1},
+        }
         source.put(where("thread"), checkpoint, {}, {"n": 1})  # type: ignore[arg-type]
         [problem] = copy_threads(source, target).problems
     assert "LangGraph.js" in problem
@@ -258,13 +298,19 @@ def test_objects_are_copied_without_their_classes(
     address: str, target: HawserSaver, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Copy an object whose class only the user's program has. That program can load the object from the copy."""
-    (tmp_path / "ropes.py").write_text("import dataclasses\n\n@dataclasses.dataclass\nclass Rope:\n    length: int\n")
+    (tmp_path / "ropes.py").write_text(
+        "import dataclasses\n\n@dataclasses.dataclass\nclass Rope:\n    length: int\n"
+    )
     with opened(address) as source:
         with monkeypatch.context() as program:
             program.syspath_prepend(tmp_path)
             import ropes  # type: ignore[import-not-found]
 
-            checkpoint = {**empty_checkpoint(), "channel_values": {"rope": [ropes.Rope(7)]}, "channel_versions": {"rope": 1}}
+            checkpoint = {
+                **empty_checkpoint(),
+                "channel_values": {"rope": [ropes.Rope(7)]},
+                "channel_versions": {"rope": 1},
+            }
             source.put(where("thread"), checkpoint, {}, {"rope": 1})  # type: ignore[arg-type]
             program.delitem(sys.modules, "ropes")
         assert copy_threads(source, target).problems == []
@@ -285,7 +331,10 @@ class Pickle:
 
 
 def test_other_serializers_and_keys(
-    address: str, target: HawserSaver, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    address: str,
+    target: HawserSaver,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.setenv("LANGGRAPH_AES_KEY", "0123456789abcdef")
     for serde in (Pickle(), EncryptedSerializer.from_pycryptodome_aes()):
@@ -303,11 +352,17 @@ def test_other_serializers_and_keys(
         source.delete_thread("thread-0")
         fill(source, 1, 3)
         target = HawserSaver(target.hawser, prefix=f"copies-{next(numbers)}", serde=Pickle())
-        assert copy_threads(source, target).problems == verify_threads(source, target).problems == []
-    assert target.get_tuple(where("thread-0")).checkpoint["channel_values"] == {"notes": ["note 0", "note 1"]}
+        assert (
+            copy_threads(source, target).problems == verify_threads(source, target).problems == []
+        )
+    assert target.get_tuple(where("thread-0")).checkpoint["channel_values"] == {
+        "notes": ["note 0", "note 1"]
+    }
 
 
-def test_the_source_stays_as_it_is(tmp_path: pathlib.Path, target: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_source_stays_as_it_is(
+    tmp_path: pathlib.Path, target: HawserSaver, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "threads.db"
     with opened(str(file)) as source:
         fill(source, 1, 3)
@@ -345,7 +400,9 @@ def test_files_that_cannot_be_copied(
     assert said in capsys.readouterr().err
 
 
-def test_no_message_has_the_password(nobody: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_no_message_has_the_password(
+    nobody: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     host = nobody.removeprefix("http://")
     for address, code in {
         f"postgresql://me:top-secret@{host}/threads": 5,
@@ -360,6 +417,8 @@ def test_no_message_has_the_password(nobody: str, monkeypatch: pytest.MonkeyPatc
 
 
 @pytest.mark.skipif("postgres" not in DATABASES, reason="HAWSER_SKIP_POSTGRES is set")
-def test_a_database_that_others_made(server: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_database_that_others_made(
+    server: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert command(monkeypatch, "copy", server) == 3
     assert "has no LangGraph checkpointer tables" in capsys.readouterr().err

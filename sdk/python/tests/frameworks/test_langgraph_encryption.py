@@ -23,8 +23,12 @@ SERDE = EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")
 def test_an_encrypted_thread_tells_the_same(hawser: testing.Server) -> None:
     saver = HawserSaver(hawser, prefix="secret", serde=SERDE)
     assert story(saver, "async") == story(InMemorySaver(), "async")
-    graph = crew(HawserSaver(hawser, prefix="secret", serde=SERDE))  # a new saver, with an empty cache
-    assert graph.get_state({"configurable": {"thread_id": "story"}}).values["messages"][0] == "turn 0"
+    graph = crew(
+        HawserSaver(hawser, prefix="secret", serde=SERDE)
+    )  # a new saver, with an empty cache
+    assert (
+        graph.get_state({"configurable": {"thread_id": "story"}}).values["messages"][0] == "turn 0"
+    )
     for agent in hawser.agents("secret"):
         assert b"turn 0" not in hawser.agent(agent.name).load(as_=bytes)
 
@@ -38,7 +42,9 @@ def test_an_encrypted_thread_grows_by_what_is_new(hawser: testing.Server) -> Non
         builder.add_edge(START, "answer")
         for _ in range(25):  # a new saver each time simulates another process
             graph = builder.compile(checkpointer=HawserSaver(hawser, prefix=prefix, **more))
-            graph.invoke({"messages": [random.randbytes(250).hex()]}, {"configurable": {"thread_id": "t"}})
+            graph.invoke(
+                {"messages": [random.randbytes(250).hex()]}, {"configurable": {"thread_id": "t"}}
+            )
         return hawser.agent(f"{prefix}/t").show().stored_size
 
     assert stored("encrypted", serde=SERDE) < 5 * stored("plain")
@@ -51,7 +57,9 @@ def test_changed_values_keep_the_ciphertext_of_what_stayed() -> None:
     before = dump(SERDE, value)
     for _ in range(20):
         at = rng.randrange(len(value) + 1)
-        value[at : at + rng.randrange(3)] = [rng.randbytes(20).hex() for _ in range(rng.randrange(3))]
+        value[at : at + rng.randrange(3)] = [
+            rng.randbytes(20).hex() for _ in range(rng.randrange(3))
+        ]
         after = dump(SERDE, value, replace(before, plain=None))
         assert load(SERDE, replace(after, plain=None)) == value
         assert len(set(after.pieces) - set(before.pieces)) <= 5

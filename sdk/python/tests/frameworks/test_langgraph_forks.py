@@ -28,14 +28,18 @@ def prefix():
 
 
 def threads_in(checkpoints):
-    configs = [config for found in checkpoints for config in (found.config, found.parent_config) if config]
+    configs = [
+        config for found in checkpoints for config in (found.config, found.parent_config) if config
+    ]
     return {config["configurable"]["thread_id"] for config in configs}
 
 
 @pytest.mark.parametrize("copy", COPIES)
 @pytest.mark.parametrize(("channel", "is_encrypted"), [("messages", False), ("log", True)])
 def test_time_travel_stays_in_the_copy(hawser, prefix, copy, channel, is_encrypted):
-    serde = EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef") if is_encrypted else None
+    serde = (
+        EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef") if is_encrypted else None
+    )
     saver = HawserSaver(hawser, prefix=prefix, serde=serde, writers="one")
     graph = echo(saver, channel=channel)
     graph.invoke({channel: ["first"]}, at("real"))
@@ -45,7 +49,12 @@ def test_time_travel_stays_in_the_copy(hawser, prefix, copy, channel, is_encrypt
         [point] = graph.get_state_history(at("trial"))
         assert threads_in([point, graph.get_state(at("trial"))]) == {"trial"}
         assert threads_in(saver.list(None)) == set(saver.threads()) == {"real", "trial"}
-        assert graph.invoke({channel: ["try"]}, point.config)[channel] == ["first", "answer", "try", "answer"]
+        assert graph.invoke({channel: ["try"]}, point.config)[channel] == [
+            "first",
+            "answer",
+            "try",
+            "answer",
+        ]
         graph.update_state(point.config, {channel: ["by hand"]}, as_node="node")
         saver.copy_thread("trial", "third")
         saver.prune(["trial"])
@@ -56,7 +65,11 @@ def test_time_travel_stays_in_the_copy(hawser, prefix, copy, channel, is_encrypt
     assert list(saver.threads()) == ["real"]
 
 
-@pytest.mark.parametrize(("original", "copy"), [(LONG, "trial "), ("real", LONG), (LONG, LONG + "2")], ids=["from", "to", "both"])
+@pytest.mark.parametrize(
+    ("original", "copy"),
+    [(LONG, "trial "), ("real", LONG), (LONG, LONG + "2")],
+    ids=["from", "to", "both"],
+)
 def test_hashed_ids(hawser, prefix, original, copy):
     saver = HawserSaver(hawser, prefix=prefix)
     graph = echo(saver)
@@ -68,7 +81,11 @@ def test_hashed_ids(hawser, prefix, original, copy):
         [listed] = set(saver.threads()) - {original}
         assert threads_in(saver.list(None)) == {original, listed}
         graph.invoke({"messages": ["try"]}, at(listed))
-        assert graph.invoke({"messages": ["again"]}, at(copy))["messages"][::2] == ["first", "try", "again"]
+        assert graph.invoke({"messages": ["again"]}, at(copy))["messages"][::2] == [
+            "first",
+            "try",
+            "again",
+        ]
         assert set(saver.threads()) == {original, copy}
 
 
@@ -79,7 +96,8 @@ def test_names_that_are_not_threads(hawser, prefix):
         fork(hawser, f"{prefix}/%C3%BC", f"{prefix}/{name}")
     assert list(saver.threads()) == ["ü"]
     places = [
-        (found.config["configurable"]["thread_id"], found.config["configurable"]["checkpoint_ns"]) for found in saver.list(None)
+        (found.config["configurable"]["thread_id"], found.config["configurable"]["checkpoint_ns"])
+        for found in saver.list(None)
     ]
     assert sorted(places) == [("other", "what-if"), *[("ü", "")] * 3]
 
@@ -115,10 +133,17 @@ def test_copy_in_another_namespace(hawser, prefix):
     original = hawser.agent(f"{prefix}/real")
     with Hawser(hawser.url, namespace="staging") as staging, unchanged(hawser, prefix):
         labels = original.show().version.labels
-        staging.agent(f"{prefix}/trial")._save_encoded(original.load(as_=bytes), CONTENT_TYPE, labels=labels)
+        staging.agent(f"{prefix}/trial")._save_encoded(
+            original.load(as_=bytes), CONTENT_TYPE, labels=labels
+        )
         saver = HawserSaver(staging, prefix=prefix)
         [point] = saver.list(None)
-        assert echo(saver).invoke({"messages": ["try"]}, point.config)["messages"] == ["first", "answer", "try", "answer"]
+        assert echo(saver).invoke({"messages": ["try"]}, point.config)["messages"] == [
+            "first",
+            "answer",
+            "try",
+            "answer",
+        ]
         assert list(saver.threads()) == ["trial"]
 
 
@@ -128,7 +153,11 @@ def test_an_answer_resumes_the_copy(hawser, prefix):
     graph.invoke({"messages": []}, at("real"))
     version = hawser.agent(f"{prefix}/real").fork(f"{prefix}/trial").head
     with unchanged(hawser, f"{prefix}/real"):
-        hawser.call("POST", f"answers/{prefix}/trial", body=json.dumps({"version": version, "answer": "yes"}).encode())
+        hawser.call(
+            "POST",
+            f"answers/{prefix}/trial",
+            body=json.dumps({"version": version, "answer": "yes"}).encode(),
+        )
         answered = saver.answered()
         config = next(answered)
         answered.close()

@@ -30,10 +30,15 @@ def builder_of(node: Any) -> Any:
     return StateGraph(State).add_node("answer", node).add_edge(START, "answer")
 
 
-def test_the_agent_survives_its_crash(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path) -> None:
+def test_the_agent_survives_its_crash(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, tmp_path: pathlib.Path
+) -> None:
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "crash")
-    (_, program, *_), [transcript] = blocks("langgraph.md", "python"), blocks("langgraph.md", "console")
+    (_, program, *_), [transcript] = (
+        blocks("langgraph.md", "python"),
+        blocks("langgraph.md", "console"),
+    )
     (tmp_path / "agent.py").write_text(program)
     check_transcript(transcript, tmp_path, monkeypatch)
 
@@ -46,10 +51,16 @@ def test_a_thread_resumes_after_its_answer(hawser: testing.Server, is_owned: boo
     block = functools.partial(saver.own, "a") if is_owned else contextlib.nullcontext
     with block():
         graph.invoke({"messages": []}, config)
-    body = json.dumps({"version": hawser.agent(f"{prefix}/a").show().head, "answer": "yes"}).encode()
-    request = urllib.request.Request(f"{hawser.url}/v1/answers/{prefix}/a", body, {"Content-Type": "application/json"})
+    body = json.dumps(
+        {"version": hawser.agent(f"{prefix}/a").show().head, "answer": "yes"}
+    ).encode()
+    request = urllib.request.Request(
+        f"{hawser.url}/v1/answers/{prefix}/a", body, {"Content-Type": "application/json"}
+    )
     urllib.request.urlopen(request, timeout=60).close()
-    one_answer = types.SimpleNamespace(own=saver.own, answered=lambda: itertools.islice(saver.answered(), 1))
+    one_answer = types.SimpleNamespace(
+        own=saver.own, answered=lambda: itertools.islice(saver.answered(), 1)
+    )
     with block():
         exec(blocks("langgraph.md", "python")[-1], {"saver": one_answer, "graph": graph})
     with block():  # the sample must not prevent the thread's next turn

@@ -29,7 +29,12 @@ class Chat:
             if state["messages"][-1] != "alone":
                 self.known = expert.invoke({"messages": state["messages"][-1:]})["messages"]
 
-        self.graph = StateGraph(State).add_node(consult).add_edge(START, "consult").compile(checkpointer=self.saver)
+        self.graph = (
+            StateGraph(State)
+            .add_node(consult)
+            .add_edge(START, "consult")
+            .compile(checkpointer=self.saver)
+        )
 
     def say(self, text, thread="t"):
         """Run a turn, and return the thread's version."""
@@ -41,11 +46,15 @@ class Chat:
         return self.known[:-1]
 
     def cli(self, *args):
-        address = self.hawser._transport.call("GET", "cluster").json()["members"][0]["client_address"]
+        address = self.hawser._transport.call("GET", "cluster").json()["members"][0][
+            "client_address"
+        ]
         subprocess.run([binary(), *map(str, args), "--endpoints", address], check=True)
 
     def agents(self):
-        return [agent.name.removeprefix(self.prefix + "/") for agent in self.hawser.agents(self.prefix)]
+        return [
+            agent.name.removeprefix(self.prefix + "/") for agent in self.hawser.agents(self.prefix)
+        ]
 
 
 @pytest.fixture
@@ -60,22 +69,36 @@ def is_cli(request):
 
 def test_a_rollback_covers_the_subgraph_and_can_be_undone(chat, is_cli):
     def rollback(version):
-        chat.cli("state", "rollback", chat.name, version) if is_cli else chat.hawser.agent(chat.name).rollback(version)
+        chat.cli("state", "rollback", chat.name, version) if is_cli else chat.hawser.agent(
+            chat.name
+        ).rollback(version)
 
     alone, first, poison = chat.say("alone"), chat.say("first"), chat.say("poison")
     rollback(first)
-    assert "poison" not in str([saved.checkpoint["channel_values"] for saved in chat.saver.list(at())])
+    assert "poison" not in str(
+        [saved.checkpoint["channel_values"] for saved in chat.saver.list(at())]
+    )
     assert chat.memory() == ["first"]
     rollback(alone)
-    assert {saved.config["configurable"]["checkpoint_ns"] for saved in chat.saver.list(at())} == {""}
+    assert {saved.config["configurable"]["checkpoint_ns"] for saved in chat.saver.list(at())} == {
+        ""
+    }
     assert chat.memory() == []
     rollback(poison)
-    assert next(chat.graph.get_state_history(at())).values["messages"] == ["alone", "first", "poison"]
+    assert next(chat.graph.get_state_history(at())).values["messages"] == [
+        "alone",
+        "first",
+        "poison",
+    ]
     assert chat.memory() == ["first", "poison"]
 
 
 def test_a_rejected_rollback_changes_no_subgraph(chat):
-    first, stale, subgraph = chat.say("first"), chat.hawser.agent(chat.name), chat.hawser.agent(f"{chat.name}/consult")
+    first, stale, subgraph = (
+        chat.say("first"),
+        chat.hawser.agent(chat.name),
+        chat.hawser.agent(f"{chat.name}/consult"),
+    )
     stale.load()
     chat.say("second")
     head = subgraph.show().head
@@ -98,12 +121,19 @@ def test_a_fork_has_the_subgraph_as_of_its_version(chat, is_cli):
             chat.hawser.agent(chat.name).fork(f"{chat.prefix}/{name}", version=version)
     with pytest.raises(Conflict):
         chat.hawser.agent(chat.name).fork(f"{chat.prefix}/none")
-    assert [chat.memory(name) for name in (*versions, "t")] == [[], ["first"], ["first", "second"], ["first", "second"]]
+    assert [chat.memory(name) for name in (*versions, "t")] == [
+        [],
+        ["first"],
+        ["first", "second"],
+        ["first", "second"],
+    ]
 
 
 def test_delete_undelete_and_purge(chat, is_cli):
     def do(what, *flags):
-        chat.cli("agent", what, chat.name, *flags) if is_cli else getattr(agent, what)(**({"purge": True} if flags else {}))
+        chat.cli("agent", what, chat.name, *flags) if is_cli else getattr(agent, what)(
+            **({"purge": True} if flags else {})
+        )
 
     agent = chat.hawser.agent(chat.name)
     chat.say("first"), chat.say("other", "t2")
@@ -130,7 +160,11 @@ def test_a_restore_from_an_archive_covers_the_subgraph(chat, tmp_path):
     chat.say("poison")
     restore = ("snapshot", "restore", archive, "--agent", chat.name)
     chat.cli(*restore)
-    assert next(chat.graph.get_state_history(at())).values["messages"] == ["alone", "first", "second"]
+    assert next(chat.graph.get_state_history(at())).values["messages"] == [
+        "alone",
+        "first",
+        "second",
+    ]
     assert chat.memory() == ["first", "second"]
     chat.cli(*restore, "--version", first, "--as", f"{chat.prefix}/copy")
     assert chat.memory("copy") == ["first"]

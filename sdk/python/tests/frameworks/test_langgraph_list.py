@@ -36,7 +36,9 @@ def talk(saver: HawserSaver) -> Any:
     return builder.compile(checkpointer=saver)
 
 
-def test_unpacks_what_somebody_looks_at(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unpacks_what_somebody_looks_at(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     where: Any = {"configurable": {"thread_id": "long"}}
     graph, said = talk(HawserSaver(hawser, prefix="list")), "question " * 100
     for turn in range(5):
@@ -59,7 +61,11 @@ def test_unpacks_what_somebody_looks_at(hawser: testing.Server, monkeypatch: pyt
 @pytest.mark.parametrize("secret", [False, True])
 def test_lists_what_single_reads_return(hawser: testing.Server, secret: bool) -> None:
     """Read a thread with forks, of which some runs are deleted, in lists and one by one."""
-    more: Any = {"serde": EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")} if secret else {}
+    more: Any = (
+        {"serde": EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")}
+        if secret
+        else {}
+    )
 
     def saver() -> HawserSaver:
         return HawserSaver(hawser, prefix=f"single-{secret}", **more)
@@ -76,10 +82,21 @@ def test_lists_what_single_reads_return(hawser: testing.Server, secret: bool) ->
     assert len(found) == 30
     assert found == [saver().get_tuple(one.config) for one in found]
     assert list(saver().list(where, limit=10)) == found[:10]
-    assert len({one.parent_config["configurable"]["checkpoint_id"] for one in found if one.parent_config}) < len(found) - 1
+    assert (
+        len(
+            {
+                one.parent_config["configurable"]["checkpoint_id"]
+                for one in found
+                if one.parent_config
+            }
+        )
+        < len(found) - 1
+    )
 
 
-def test_lists_large_checkpoints_although_a_delta_is_damaged(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lists_large_checkpoints_although_a_delta_is_damaged(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     where: Any = {"configurable": {"thread_id": "large"}}
     saver = HawserSaver(hawser, prefix="list")
     for said in ("question " * 30_000, "and?"):
@@ -87,7 +104,9 @@ def test_lists_large_checkpoints_although_a_delta_is_damaged(hawser: testing.Ser
     sound, apply, applied = list(saver.list(where)), _delta.apply, itertools.count()
     assert sound == [saver.get_tuple(one.config) for one in sound]
     monkeypatch.setattr(
-        _delta, "apply", lambda base, delta: apply(base, delta).replace(b"question", b"QUESTION", not next(applied))
+        _delta,
+        "apply",
+        lambda base, delta: apply(base, delta).replace(b"question", b"QUESTION", not next(applied)),
     )
     assert list(saver.list(where)) == sound
     assert next(applied) > 1
@@ -102,7 +121,9 @@ def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
         return {"id": "1"}
 
     plain: Any = CheckpointTuple({}, {"id": "1"}, {"step": 1}, None, [])  # type: ignore[typeddict-item]
-    listed: Any = Listed.of(unpack, config={}, metadata={"step": 1}, parent_config=None, pending_writes=[])
+    listed: Any = Listed.of(
+        unpack, config={}, metadata={"step": 1}, parent_config=None, pending_writes=[]
+    )
     assert listed.metadata == {"step": 1}
     assert unpacked == []
     assert listed == plain
@@ -111,7 +132,11 @@ def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
     assert (*listed,) == (*plain,)
     assert listed[1:3] == plain[1:3]
     assert repr(listed) == repr(plain)
-    for other in (copy.deepcopy(listed), pickle.loads(pickle.dumps(listed)), listed._replace(config={})):
+    for other in (
+        copy.deepcopy(listed),
+        pickle.loads(pickle.dumps(listed)),
+        listed._replace(config={}),
+    ):
         assert type(other) is CheckpointTuple
         assert other == plain
     assert unpacked == [1]
@@ -120,11 +145,21 @@ def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
 def test_continues_a_thread_of_typescript(hawser: testing.Server) -> None:
     """Continue a thread written by LangGraph.js 1.7, whose channel versions are numbers."""
     state = pathlib.Path(__file__).with_name("thread_of_typescript.state").read_bytes().rstrip()
-    hawser.agent("list/rec").save(state, labels={"checkpoint": "1f1fc991-10e4-6620-8001-885d692919ba", "step": "1"})
+    hawser.agent("list/rec").save(
+        state, labels={"checkpoint": "1f1fc991-10e4-6620-8001-885d692919ba", "step": "1"}
+    )
     saver, where = HawserSaver(hawser, prefix="list"), {"configurable": {"thread_id": "rec"}}
     graph = talk(saver)
     for turn in range(2):
         graph.invoke({"messages": [HumanMessage(f"turn {turn}", id=f"q{turn}")]}, where)  # type: ignore[arg-type]
     ids = [message.id for message in graph.get_state(where).values["messages"]]
     assert ids == ["hello", "a1", "q0", "a3", "q1", "a5"]
-    assert [found.metadata["step"] for found in graph.get_state_history(where)] == [7, 6, 5, 4, 3, 2, 1]
+    assert [found.metadata["step"] for found in graph.get_state_history(where)] == [
+        7,
+        6,
+        5,
+        4,
+        3,
+        2,
+        1,
+    ]

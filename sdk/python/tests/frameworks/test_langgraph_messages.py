@@ -11,7 +11,14 @@ import uuid
 from unittest import mock
 
 import pytest
-from langchain_core.messages import AIMessage, AIMessageChunk, BaseMessage, HumanMessage, SystemMessage, ToolMessage
+from langchain_core.messages import (
+    AIMessage,
+    AIMessageChunk,
+    BaseMessage,
+    HumanMessage,
+    SystemMessage,
+    ToolMessage,
+)
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.graph import START, MessagesState, StateGraph
@@ -68,7 +75,23 @@ SERIALIZERS = {
 }
 
 # Many of these values are equal, or have the same plain msgpack, although LangGraph serializes them differently.
-SCALARS = [0, False, 0.0, -0.0, 1, True, 1.0, Color.RED, None, "", "1", "é", "\ud800", float("nan"), 2**63]
+SCALARS = [
+    0,
+    False,
+    0.0,
+    -0.0,
+    1,
+    True,
+    1.0,
+    Color.RED,
+    None,
+    "",
+    "1",
+    "é",
+    "\ud800",
+    float("nan"),
+    2**63,
+]
 SCALARS += [datetime.date(2026, 1, 2), "2026-01-02", uuid.UUID(int=1), str(uuid.UUID(int=1))]
 
 
@@ -79,7 +102,15 @@ def empty_cache(monkeypatch):
 
 def some_value(rng):
     scalar = rng.choice(SCALARS)
-    containers = [[scalar], (scalar,), {"a": scalar, "b": 1}, {"b": 1, "a": scalar}, {1: scalar}, {True: scalar}, {scalar}]
+    containers = [
+        [scalar],
+        (scalar,),
+        {"a": scalar, "b": 1},
+        {"b": 1, "a": scalar},
+        {1: scalar},
+        {True: scalar},
+        {scalar},
+    ]
     return rng.choice([scalar] * 8 + containers + [b"1", bytearray(b"1")])
 
 
@@ -94,13 +125,17 @@ def some_item(rng):
         AIMessage(content, additional_kwargs={"tool_calls": [raw_call]}),
         ToolMessage(content, tool_call_id="call", artifact=some_value(rng)),
     ]
-    return rng.choice(common * 6 + [Note(content), AIMessageChunk(content), None, b"1", {"role": "user"}])
+    return rng.choice(
+        common * 6 + [Note(content), AIMessageChunk(content), None, b"1", {"role": "user"}]
+    )
 
 
 def change(rng, items):
     """Change the list, or one of its messages in place."""
     at = rng.randrange(len(items) + 1)
-    message = rng.choice([item for item in items if isinstance(item, BaseMessage)] or [HumanMessage("")])
+    message = rng.choice(
+        [item for item in items if isinstance(item, BaseMessage)] or [HumanMessage("")]
+    )
     match rng.randrange(12):
         case 0 | 1 | 2:
             items.insert(at, some_item(rng))
@@ -117,21 +152,32 @@ def change(rng, items):
         case 9:
             message.extra = some_value(rng)
         case 10:
-            getattr(message, "tool_calls", []).clear()  # parsing restores the calls from additional_kwargs
+            getattr(
+                message, "tool_calls", []
+            ).clear()  # parsing restores the calls from additional_kwargs
         case 11:
             message.id = rng.choice([None, "a", "b"])
 
 
 def describe(items):
     return [
-        (type(item), repr(vars(item)), repr(item.model_extra), item.model_fields_set, item.__pydantic_private__)
+        (
+            type(item),
+            repr(vars(item)),
+            repr(item.model_extra),
+            item.model_fields_set,
+            item.__pydantic_private__,
+        )
         if isinstance(item, BaseMessage)
         else repr(item)
         for item in items
     ]
 
 
-@pytest.mark.parametrize(("max_bytes", "group"), [(_messages.MAX_BYTES, _messages.GROUP), (_messages.MAX_BYTES, 3), (8000, 2)])
+@pytest.mark.parametrize(
+    ("max_bytes", "group"),
+    [(_messages.MAX_BYTES, _messages.GROUP), (_messages.MAX_BYTES, 3), (8000, 2)],
+)
 @pytest.mark.parametrize("name", SERIALIZERS)
 def test_the_cache_changes_no_result(name, max_bytes, group, monkeypatch):
     monkeypatch.setattr(_messages, "GROUP", group)
@@ -146,7 +192,10 @@ def test_the_cache_changes_no_result(name, max_bytes, group, monkeypatch):
             dump(SERIALIZERS["default"], items)  # all serializers share the cache
             saved = dump(serde, items, saved)
             kind, data = inner.dumps_typed(items)
-            assert (saved.kind.partition("+")[0], b"".join(saved.plain or saved.pieces)) == (kind, data)
+            assert (saved.kind.partition("+")[0], b"".join(saved.plain or saved.pieces)) == (
+                kind,
+                data,
+            )
             loaded = load(serde, saved)
             assert describe(loaded) == describe(inner.loads_typed((kind, data)))
             if rng.random() < 0.3 and name != "ext hook":
@@ -156,7 +205,10 @@ def test_the_cache_changes_no_result(name, max_bytes, group, monkeypatch):
 
 
 def test_an_unchanged_list_is_handled_in_groups(monkeypatch):
-    serde, items = SERIALIZERS["default"], [HumanMessage(str(number)) for number in range(3 * _messages.GROUP + 1)]
+    serde, items = (
+        SERIALIZERS["default"],
+        [HumanMessage(str(number)) for number in range(3 * _messages.GROUP + 1)],
+    )
     load(serde, dump(serde, items))
     for name in ("_fingerprint", "_build"):
         monkeypatch.setattr(_messages, name, mock.Mock(wraps=getattr(_messages, name)))
@@ -189,14 +241,24 @@ def test_the_cache_is_bounded(monkeypatch):
 
 @pytest.mark.parametrize("name", ["default", "encrypted"])
 def test_a_turn_serializes_and_parses_only_recent_messages(hawser, name):
-    builder = StateGraph(MessagesState).add_node("answer", lambda _: {"messages": [AIMessage("answer")]}).add_edge(START, "answer")
-    graph = builder.compile(checkpointer=HawserSaver(hawser, prefix=f"once-{name}", serde=SERIALIZERS[name]))
+    builder = (
+        StateGraph(MessagesState)
+        .add_node("answer", lambda _: {"messages": [AIMessage("answer")]})
+        .add_edge(START, "answer")
+    )
+    graph = builder.compile(
+        checkpointer=HawserSaver(hawser, prefix=f"once-{name}", serde=SERIALIZERS[name])
+    )
     config = {"configurable": {"thread_id": "t"}}
     graph.invoke({"messages": [SystemMessage(f"rule {number}") for number in range(20)]}, config)
     graph.invoke({"messages": ["question"]}, config)
     with (
-        mock.patch.object(SystemMessage, "model_dump", autospec=True, side_effect=SystemMessage.model_dump) as serialized,
-        mock.patch.object(SystemMessage, "__init__", autospec=True, side_effect=SystemMessage.__init__) as parsed,
+        mock.patch.object(
+            SystemMessage, "model_dump", autospec=True, side_effect=SystemMessage.model_dump
+        ) as serialized,
+        mock.patch.object(
+            SystemMessage, "__init__", autospec=True, side_effect=SystemMessage.__init__
+        ) as parsed,
     ):
         assert len(graph.invoke({"messages": ["question"]}, config)["messages"]) == 25
     assert (serialized.call_count, parsed.call_count) == (0, 0)
@@ -204,13 +266,20 @@ def test_a_turn_serializes_and_parses_only_recent_messages(hawser, name):
 
 def test_a_change_in_place_is_saved_only_by_a_checkpoint(hawser):
     def edit(state):
-        state["messages"][0].additional_kwargs.setdefault("turns", []).append(len(state["messages"]))
+        state["messages"][0].additional_kwargs.setdefault("turns", []).append(
+            len(state["messages"])
+        )
         return {"messages": [AIMessage("answer")]}
 
     builder = StateGraph(MessagesState).add_node(edit).add_edge(START, "edit")
-    graph, config = builder.compile(checkpointer=HawserSaver(hawser, prefix="in-place")), {"configurable": {"thread_id": "t"}}
+    graph, config = (
+        builder.compile(checkpointer=HawserSaver(hawser, prefix="in-place")),
+        {"configurable": {"thread_id": "t"}},
+    )
     for _ in range(4):
-        graph.invoke({"messages": ["question"]}, config, durability="sync")["messages"][1].content = "never saved"
+        graph.invoke({"messages": ["question"]}, config, durability="sync")["messages"][
+            1
+        ].content = "never saved"
         graph.get_state(config).values["messages"][1].response_metadata["never"] = "saved"
     first, second, *_ = graph.get_state(config).values["messages"]
     assert first.additional_kwargs == {"turns": [1, 3, 5, 7]}

@@ -35,24 +35,33 @@ def graph_of(db, hooks):
         return {}
 
     inner = StateGraph(State).add_node("inner", node("inner")).add_edge(START, "inner").compile()
-    graph = StateGraph(State).add_sequence([("before", node("before")), ("sub", sub), ("after", node("after"))])
+    graph = StateGraph(State).add_sequence(
+        [("before", node("before")), ("sub", sub), ("after", node("after"))]
+    )
     return graph.add_edge(START, "before").compile(checkpointer=HawserSaver(db))
 
 
 def holders(db, marker):
     agents = [db.agent(info.name) for info in db.agents("langgraph") if info.version]
-    return [agent.name for agent in agents if any(marker in agent.load(version=v.number, as_=bytes) for v in agent.versions())]
+    return [
+        agent.name
+        for agent in agents
+        if any(marker in agent.load(version=v.number, as_=bytes) for v in agent.versions())
+    ]
 
 
 @pytest.mark.parametrize(
-    ("durability", "node", "is_reused"), list(itertools.product(["sync", "async", "exit"], NODES, [False, True]))
+    ("durability", "node", "is_reused"),
+    list(itertools.product(["sync", "async", "exit"], NODES, [False, True])),
 )
 def test_a_run_fails_after_a_purge(db, durability, node, is_reused):
     hooks, config = {}, {"configurable": {"thread_id": "7"}}
     graph = graph_of(db, hooks)
 
     def purge():
-        db.call("DELETE", "state/langgraph/7", query={"purge": "true"}, write=True)  # whichever version is the newest
+        db.call(
+            "DELETE", "state/langgraph/7", query={"purge": "true"}, write=True
+        )  # whichever version is the newest
         if is_reused:
             graph_of(db, {}).invoke({"log": ["new"]}, config)
 
@@ -62,7 +71,9 @@ def test_a_run_fails_after_a_purge(db, durability, node, is_reused):
     with pytest.raises(CheckpointGone, match="purged"):
         graph.invoke({"log": ["more"]}, config, durability=durability)
     assert holders(db, b"secret") == []
-    assert graph.invoke({"log": ["next"]}, config, durability=durability)["log"] == ["new"] * is_reused + ["next"]
+    assert graph.invoke({"log": ["next"]}, config, durability=durability)["log"] == [
+        "new"
+    ] * is_reused + ["next"]
 
 
 @pytest.mark.parametrize("node", NODES)
@@ -84,5 +95,10 @@ def test_another_process_cannot_save_a_child_of_a_purged_checkpoint(db):
     saved = graph.checkpointer.get_tuple(config)
     db.agent("langgraph/7").delete(purge=True)
     with pytest.raises(CheckpointGone, match="purged"):
-        HawserSaver(db).put(saved.config, {**saved.checkpoint, "id": saved.checkpoint["id"] + "0"}, saved.metadata, {})
+        HawserSaver(db).put(
+            saved.config,
+            {**saved.checkpoint, "id": saved.checkpoint["id"] + "0"},
+            saved.metadata,
+            {},
+        )
     assert holders(db, b"secret") == []

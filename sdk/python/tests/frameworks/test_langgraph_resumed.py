@@ -64,9 +64,13 @@ def make_due(saver, *, is_old=False):
     agent = saver.agent("t")
     stored = agent._load(unpack)
     record = dataclasses.replace(stored.record, request=None) if is_old else stored.record
-    due = {"hawser.queue": saver._prefix, "hawser.lease": "0" * 32} | ({} if is_old else {"hawser.topic": "v2:"})
+    due = {"hawser.queue": saver._prefix, "hawser.lease": "0" * 32} | (
+        {} if is_old else {"hawser.topic": "v2:"}
+    )
     agent._save_encoded(
-        pack(stored.place, record, stored.newest, stored.last), CONTENT_TYPE, labels={"checkpoint": record.id, **due}
+        pack(stored.place, record, stored.newest, stored.last),
+        CONTENT_TYPE,
+        labels={"checkpoint": record.id, **due},
     )
 
 
@@ -81,7 +85,9 @@ def take_over(saver, graph, **options):
 def test_keeps_waiting_at_a_reached_breakpoint(saver, stop, is_inner, is_async):
     calls = []
     nodes = {"draft": node(calls, "draft"), "pay": node(calls, "pay", dies=True)}
-    graph = chain({"inner": chain(nodes, **stop)}, saver) if is_inner else chain(nodes, saver, **stop)
+    graph = (
+        chain({"inner": chain(nodes, **stop)}, saver) if is_inner else chain(nodes, saver, **stop)
+    )
     graph.invoke({"messages": []}, at())
     make_due(saver)
 
@@ -113,15 +119,34 @@ def test_restores_a_stored_context_and_the_remaining_steps(saver):
         if len(seen) == 3:
             raise SystemExit
 
-    graph = StateGraph(State).add_node(work).add_edge(START, "work").add_edge("work", "work").compile(checkpointer=saver)
+    graph = (
+        StateGraph(State)
+        .add_node(work)
+        .add_edge(START, "work")
+        .add_edge("work", "work")
+        .compile(checkpointer=saver)
+    )
     user = uuid.uuid4()
-    crash(graph, {"messages": []}, {**at(user=user), "recursion_limit": 4}, context=Context(dry_run=True))
+    crash(
+        graph,
+        {"messages": []},
+        {**at(user=user), "recursion_limit": 4},
+        context=Context(dry_run=True),
+    )
     with pytest.raises(GraphRecursionError):
         take_over(saver, graph)
     assert seen == [(Context(dry_run=True), user)] * 5
 
 
-@pytest.mark.parametrize("given", [{"__key": "hunter2"}, {"headers": {"Authorization": "hunter2"}}, {"lock": threading.Lock()}, {}])
+@pytest.mark.parametrize(
+    "given",
+    [
+        {"__key": "hunter2"},
+        {"headers": {"Authorization": "hunter2"}},
+        {"lock": threading.Lock()},
+        {},
+    ],
+)
 def test_declines_unless_the_program_passes_what_is_not_stored(saver, given):
     calls, options = [], {} if given else {"context": {"password": "hunter2"}}
     graph = chain({"work": node(calls, "work", dies=True)}, saver)
@@ -131,16 +156,21 @@ def test_declines_unless_the_program_passes_what_is_not_stored(saver, given):
         take_over(saver, graph)
     assert calls == ["work"]
     assert next(iter(given), "context") in labels(saver)["hawser.declined"]
-    assert [item["kind"] for item in saver.hawser.call("GET", "waiting", query={"prefix": saver._prefix}).json()["waiting"]] == [
-        "crash"
-    ]
+    assert [
+        item["kind"]
+        for item in saver.hawser.call("GET", "waiting", query={"prefix": saver._prefix}).json()[
+            "waiting"
+        ]
+    ] == ["crash"]
     make_due(saver)
     for config in saver.unfinished():
         graph.invoke(None, {**config, "configurable": config["configurable"] | given}, **options)
     assert calls == ["work", "work"]
 
 
-@pytest.mark.parametrize(("key", "default", "given"), [("tools", ("read", "pay"), ("read",)), ("__key", "shared", "own")])
+@pytest.mark.parametrize(
+    ("key", "default", "given"), [("tools", ("read", "pay"), ("read",)), ("__key", "shared", "own")]
+)
 def test_a_default_of_the_graph_does_not_replace_a_value_of_the_call(saver, key, default, given):
     seen, pool = [], object()
 
@@ -149,7 +179,9 @@ def test_a_default_of_the_graph_does_not_replace_a_value_of_the_call(saver, key,
         if len(seen) == 1:
             raise SystemExit
 
-    graph = chain({"work": work}, saver).with_config(configurable={key: default, "dry_run": False, "pool": pool})
+    graph = chain({"work": work}, saver).with_config(
+        configurable={key: default, "dry_run": False, "pool": pool}
+    )
     crash(graph, {"messages": []}, at(dry_run=True, **{key: given}))
     with pytest.raises(CannotResume, match=key):
         take_over(saver, graph)
@@ -164,7 +196,9 @@ def test_declines_a_thread_of_an_earlier_release_and_a_lost_breakpoint(saver):
     graph = chain({"draft": node(calls, "draft", dies=True), "pay": node(calls, "pay")}, saver)
     crash(graph, {"messages": []}, at(), interrupt_before=["pay"])
     with pytest.raises(CannotResume, match="no longer has"):
-        take_over(saver, chain({"draft": node(calls, "draft"), "charge": node(calls, "pay")}, saver))
+        take_over(
+            saver, chain({"draft": node(calls, "draft"), "charge": node(calls, "pay")}, saver)
+        )
     make_due(saver, is_old=True)
     assert take_over(saver, graph) == []
     assert "0.3.0" in labels(saver)["hawser.declined"]
@@ -187,7 +221,13 @@ def test_a_subgraph_with_memory_gets_its_input(saver):
 
 @pytest.mark.parametrize("is_other", [False, True])
 def test_yields_to_a_correction(saver, is_other):
-    calls, other = [], chain({"work": lambda _: None}, HawserSaver(saver.hawser, prefix=saver._prefix) if is_other else saver)
+    calls, other = (
+        [],
+        chain(
+            {"work": lambda _: None},
+            HawserSaver(saver.hawser, prefix=saver._prefix) if is_other else saver,
+        ),
+    )
 
     def work(state):
         node(calls, "work", dies=True)(state)
@@ -218,7 +258,10 @@ def test_drains_do_not_count_as_crashes(saver):
 @pytest.mark.parametrize("keeps_config", [False, True])
 def test_an_answered_thread_keeps_its_config_and_breakpoints(saver, keeps_config):
     calls = []
-    nodes = {"ask": lambda _: {"messages": [interrupt("sure?"), *get_config()["configurable"]["tools"]]}, "pay": node(calls, "pay")}
+    nodes = {
+        "ask": lambda _: {"messages": [interrupt("sure?"), *get_config()["configurable"]["tools"]]},
+        "pay": node(calls, "pay"),
+    }
     graph = chain(nodes, saver)
     graph.invoke({"messages": []}, at(tools=["search"]), interrupt_before=["pay"])
     body = json.dumps({"version": saver.agent("t").show().head, "answer": "yes"}).encode()

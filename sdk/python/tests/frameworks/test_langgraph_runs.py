@@ -134,7 +134,9 @@ def test_an_async_run_keeps_others_out_until_it_is_cancelled(saver: HawserSaver)
     asyncio.run(run())
 
 
-def test_a_run_waits_for_one_that_ends_soon(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_waits_for_one_that_ends_soon(
+    saver: HawserSaver, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("hawserdb.langgraph.saver.WAIT", 600)
 
     async def run() -> None:
@@ -160,7 +162,9 @@ def test_a_run_is_refused_if_its_thread_has_gone_on(saver: HawserSaver) -> None:
 
 def test_the_owner_of_a_thread_owns_its_subgraphs(saver: HawserSaver) -> None:
     def put(writer: HawserSaver) -> None:
-        config = writer.put(at(checkpoint_ns="new"), empty_checkpoint(), {"source": "loop", "step": 0}, {})
+        config = writer.put(
+            at(checkpoint_ns="new"), empty_checkpoint(), {"source": "loop", "step": 0}, {}
+        )
         writer.put_writes(config, [("n", 1)], "task")
 
     with saver.own("t", ttl=600) as own:
@@ -169,7 +173,9 @@ def test_the_owner_of_a_thread_owns_its_subgraphs(saver: HawserSaver) -> None:
         assert remembering(saver).invoke(HELLO, at())["messages"][-1] == "x"
         put(saver)
         with pytest.raises(Fenced):
-            beside(saver).put_writes(saver.get_tuple(at(checkpoint_ns="new")).config, [("n", 2)], "other task")
+            beside(saver).put_writes(
+                saver.get_tuple(at(checkpoint_ns="new")).config, [("n", 2)], "other task"
+            )
         saver.hawser._transport.call("DELETE", f"leases/{own.hold.lease}")
         with pytest.raises(Exception, match=r"fenced|no longer owned"):
             put(saver)

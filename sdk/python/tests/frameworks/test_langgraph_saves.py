@@ -37,7 +37,9 @@ def versions(saver, **label):
 
 
 def chat(saver, route=lambda _: "answer"):
-    builder = StateGraph(MessagesState).add_node("answer", lambda _: {"messages": [AIMessage("answer")]})
+    builder = StateGraph(MessagesState).add_node(
+        "answer", lambda _: {"messages": [AIMessage("answer")]}
+    )
     return builder.add_conditional_edges(START, route, ["answer"]).compile(checkpointer=saver)
 
 
@@ -46,7 +48,10 @@ async def put_first(saver):
 
 
 async def start_early_writes(saver, count):
-    tasks = [asyncio.create_task(saver.aput_writes(FIRST, [("n", n)], f"task {n:03}")) for n in range(count)]
+    tasks = [
+        asyncio.create_task(saver.aput_writes(FIRST, [("n", n)], f"task {n:03}"))
+        for n in range(count)
+    ]
     await asyncio.sleep(0)
     return tasks
 
@@ -67,7 +72,14 @@ def test_the_input_is_saved_while_a_slow_first_edge_runs(saver, monkeypatch):
 
 
 def test_a_run_with_one_thread_does_not_wait_for_itself(saver):
-    assert len(chat(saver).invoke({"messages": ["question"]}, {**THREAD, "max_concurrency": 1})["messages"]) == 2
+    assert (
+        len(
+            chat(saver).invoke({"messages": ["question"]}, {**THREAD, "max_concurrency": 1})[
+                "messages"
+            ]
+        )
+        == 2
+    )
 
 
 def test_more_early_writes_than_threads_share_the_save_of_their_checkpoint(saver):
@@ -76,12 +88,16 @@ def test_more_early_writes_than_threads_share_the_save_of_their_checkpoint(saver
 
     asyncio.run(main())
     assert len(versions(saver)) == 1
-    assert [value for _, _, value in saver.get_tuple(THREAD).pending_writes] == [*range(2 * MAX_WORKERS)]
+    assert [value for _, _, value in saver.get_tuple(THREAD).pending_writes] == [
+        *range(2 * MAX_WORKERS)
+    ]
 
 
 def test_an_early_write_gets_the_error_of_the_shared_save(saver):
     async def main():
-        return await asyncio.gather(*await start_early_writes(saver, 1), put_first(saver), return_exceptions=True)
+        return await asyncio.gather(
+            *await start_early_writes(saver, 1), put_first(saver), return_exceptions=True
+        )
 
     with saver.hawser.agent(f"{saver._prefix}/t").claim():
         assert [type(result) for result in asyncio.run(main())] == [Fenced, Fenced]
@@ -103,13 +119,20 @@ def test_an_early_write_is_saved_without_its_checkpoint(saver, monkeypatch, is_c
     assert saver.get_tuple(THREAD).pending_writes == [("task 000", "n", 0)]
 
 
-@pytest.mark.parametrize(("is_local", "messages", "sends_deltas"), [(False, 50, True), (True, 50, False), (True, 100, True)])
-def test_a_turn_does_not_search_the_earlier_messages_for_changes(saver, monkeypatch, is_local, messages, sends_deltas):
+@pytest.mark.parametrize(
+    ("is_local", "messages", "sends_deltas"),
+    [(False, 50, True), (True, 50, False), (True, 100, True)],
+)
+def test_a_turn_does_not_search_the_earlier_messages_for_changes(
+    saver, monkeypatch, is_local, messages, sends_deltas
+):
     monkeypatch.setattr(saver.hawser._transport, "is_local", is_local)
     graph, searched, search = chat(saver), [], _delta._search
     graph.invoke({"messages": [f"rule {number} " * 100 for number in range(messages)]}, THREAD)
     monkeypatch.setattr(_delta, "encode", mock.Mock(wraps=_delta.encode))
-    monkeypatch.setattr(_delta, "_search", lambda base, new: searched.append(len(new)) or search(base, new))
+    monkeypatch.setattr(
+        _delta, "_search", lambda base, new: searched.append(len(new)) or search(base, new)
+    )
     graph.invoke({"messages": ["question"]}, THREAD)
     newest = versions(saver)[0]
     assert max(newest.stored_size, *searched, 0) < newest.size / 5

@@ -31,7 +31,9 @@ class InServer(HawserSaver):
         return f"{int(str(current or 0).partition('.')[0]) + 1:032}.0.5"
 
 
-def test_continues_threads_of_programs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_continues_threads_of_programs(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The thread starts with the short versions of an earlier release, which later continues it once more."""
     prefix, expected = f"server-{uuid.uuid4()}", []
     for who in ("released", "server", "program", "released", "program", "server"):
@@ -45,9 +47,17 @@ def test_continues_threads_of_programs(hawser: testing.Server, monkeypatch: pyte
 
 def test_continues_a_thread_of_typescript(hawser: testing.Server) -> None:
     state = pathlib.Path(__file__).with_name("thread_of_typescript.state").read_bytes().rstrip()
-    hawser.agent("server/rec").save(state, labels={"checkpoint": "1f1fc991-10e4-6620-8001-885d692919ba"})
-    builder = StateGraph(MessagesState).add_node("answer", lambda _: {"messages": ["answer"]}).add_edge(START, "answer")
-    found = builder.compile(checkpointer=InServer(hawser, prefix="server")).invoke({"messages": ["more"]}, at("rec"))  # type: ignore[list-item]
+    hawser.agent("server/rec").save(
+        state, labels={"checkpoint": "1f1fc991-10e4-6620-8001-885d692919ba"}
+    )
+    builder = (
+        StateGraph(MessagesState)
+        .add_node("answer", lambda _: {"messages": ["answer"]})
+        .add_edge(START, "answer")
+    )
+    found = builder.compile(checkpointer=InServer(hawser, prefix="server")).invoke(
+        {"messages": ["more"]}, at("rec")
+    )  # type: ignore[list-item]
     assert [message.content for message in found["messages"]][2:] == ["more", "answer"]
 
 
@@ -58,11 +68,21 @@ class Logs(TypedDict):
 
 def test_reads_delta_channels_whose_checkpoints_are_gone(hawser: testing.Server) -> None:
     saver = InServer(hawser, prefix=f"server-{uuid.uuid4()}")
-    builder = StateGraph(Logs).add_node("node", lambda _: {"seeded": ["a"], "log": ["b"]}).add_edge(START, "node")
+    builder = (
+        StateGraph(Logs)
+        .add_node("node", lambda _: {"seeded": ["a"], "log": ["b"]})
+        .add_edge(START, "node")
+    )
     graph, expected = builder.compile(checkpointer=saver), {"seeded": [], "log": []}  # type: ignore[var-annotated]
     for turn in map(str, range(6)):
-        expected = {"seeded": [*expected["seeded"], turn, "a"], "log": [*expected["log"], turn, "b"]}
-        assert graph.invoke({"seeded": [turn], "log": [turn]}, {**at(), "metadata": {"run_id": turn}}) == expected
+        expected = {
+            "seeded": [*expected["seeded"], turn, "a"],
+            "log": [*expected["log"], turn, "b"],
+        }
+        assert (
+            graph.invoke({"seeded": [turn], "log": [turn]}, {**at(), "metadata": {"run_id": turn}})
+            == expected
+        )
         if turn in "14":
             saver.prune(["t"])
         if turn == "3":

@@ -11,7 +11,14 @@ import random
 from typing import Any
 
 import pytest
-from langgraph.store.base import BaseStore, GetOp, InvalidNamespaceError, ListNamespacesOp, PutOp, SearchOp
+from langgraph.store.base import (
+    BaseStore,
+    GetOp,
+    InvalidNamespaceError,
+    ListNamespacesOp,
+    PutOp,
+    SearchOp,
+)
 from langgraph.store.memory import InMemoryStore
 
 from hawserdb import Invalid, testing
@@ -26,7 +33,13 @@ def store(hawser: testing.Server) -> HawserStore:
     return HawserStore(hawser, prefix=next(prefixes))
 
 
-USERS = [("users", "42"), ("users", "anna", "notes"), ("users", "a/b", "notes"), ("Größe / %2F", "a b"), ("users",)]
+USERS = [
+    ("users", "42"),
+    ("users", "anna", "notes"),
+    ("users", "a/b", "notes"),
+    ("Größe / %2F", "a b"),
+    ("users",),
+]
 
 
 def use(store: BaseStore) -> list[Any]:
@@ -37,7 +50,9 @@ def use(store: BaseStore) -> list[Any]:
         found.append(sorted((item.namespace, item.key, item.value) for item in items if item))
 
     for number, namespace in enumerate(USERS):
-        store.put(namespace, "a", {"n": number, "tags": ["x"], "who": {"name": "anna", "age": number}})
+        store.put(
+            namespace, "a", {"n": number, "tags": ["x"], "who": {"name": "anna", "age": number}}
+        )
         store.put(namespace, "b/ü", {"n": 10 * number, "text": "x"})
     store.put(("users",), "a", {"n": 99})
     store.delete(("users", "42"), "b/ü")
@@ -122,14 +137,27 @@ def test_says_what_it_cannot_do(store: HawserStore) -> None:
 
 def test_takes_namespaces_that_are_no_names(store: HawserStore, hawser: testing.Server) -> None:
     long = "订单" * 40
-    namespaces = sorted([("u", "Anna"), ("u", "Anna "), ("u", "Anna ", "notes"), ("u", long), ("u", long, "a"), (long, long)])
+    namespaces = sorted(
+        [
+            ("u", "Anna"),
+            ("u", "Anna "),
+            ("u", "Anna ", "notes"),
+            ("u", long),
+            ("u", long, "a"),
+            (long, long),
+        ]
+    )
     for namespace in namespaces:
         store.put(namespace, "key", {"of": list(namespace)})
     other = HawserStore(hawser, prefix=store._prefix)
     assert other.list_namespaces() == namespaces
     for prefix in [(), ("u",), (long,), *namespaces]:
         found = sorted((item.namespace, item.value["of"]) for item in other.search(prefix))
-        assert found == [(namespace, list(namespace)) for namespace in namespaces if namespace[: len(prefix)] == prefix]
+        assert found == [
+            (namespace, list(namespace))
+            for namespace in namespaces
+            if namespace[: len(prefix)] == prefix
+        ]
     for namespace in namespaces:
         other.delete(namespace, "key")
     assert store.list_namespaces() == []
@@ -137,11 +165,23 @@ def test_takes_namespaces_that_are_no_names(store: HawserStore, hawser: testing.
 
 def test_takes_values_that_json_lacks(store: HawserStore) -> None:
     namespace = ("cut \ud83d",)
-    store.put(namespace, "cut \ud83d", {"score": float("nan"), "text": ["cut \ud83d"], "by year": {2026: 1, 0.5: 2, None: 3}})
+    store.put(
+        namespace,
+        "cut \ud83d",
+        {"score": float("nan"), "text": ["cut \ud83d"], "by year": {2026: 1, 0.5: 2, None: 3}},
+    )
     item = store.get(namespace, "cut \ud83d")
     assert item is not None
-    assert item.value == {"score": None, "text": ["cut \ufffd"], "by year": {"2026": 1, "0.5": 2, "null": 3}}
-    assert [found.namespace for found in store.search(namespace)] == store.list_namespaces(prefix=namespace) == [("cut \ufffd",)]
+    assert item.value == {
+        "score": None,
+        "text": ["cut \ufffd"],
+        "by year": {"2026": 1, "0.5": 2, "null": 3},
+    }
+    assert (
+        [found.namespace for found in store.search(namespace)]
+        == store.list_namespaces(prefix=namespace)
+        == [("cut \ufffd",)]
+    )
 
 
 def test_a_batch_reads_before_it_writes(store: HawserStore) -> None:
@@ -171,21 +211,37 @@ def embed(texts: Any) -> list[list[float]]:
 def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> None:
     """One namespace is large enough to be cached, and another process changes it between two searches."""
     index: Any = {"embed": embed, "dims": 384, "fields": ["title", "parts[*]"]}
-    writer, reader = (HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2))
+    writer, reader = (
+        HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2)
+    )
     reference = InMemoryStore(index=index)
     for turn in range(2):
-        values = [{"title": f"title {n} {turn}", "parts": [f"a {n}", f"b {n}"], "even": n % 2 == 0} for n in range(20)]
+        values = [
+            {"title": f"title {n} {turn}", "parts": [f"a {n}", f"b {n}"], "even": n % 2 == 0}
+            for n in range(20)
+        ]
         for one in (writer, reference):
-            one.batch([PutOp(("docs", "large" if n > 2 else "small"), str(n), value) for n, value in enumerate(values)])
+            one.batch(
+                [
+                    PutOp(("docs", "large" if n > 2 else "small"), str(n), value)
+                    for n, value in enumerate(values)
+                ]
+            )
             one.put(("docs", "small"), "hidden", {"title": "a 7"}, index=False)
             one.put(("docs", "small"), "other", {"title": "a 7", "text": "knot"}, index=["text"])
             one.delete(("docs", "large"), str(10 + turn))
         for query, more in itertools.product(
             ("a 7", "knot", "title 4 0"), ({"limit": 99}, {"offset": 2}, {"filter": {"even": True}})
         ):
-            mine, theirs = (one.search(("docs",), query=query, **more) for one in (reader, reference))  # type: ignore[arg-type]
-            assert [(item.key, item.value) for item in mine] == [(item.key, item.value) for item in theirs]
-            assert [item.score for item in mine] == pytest.approx([item.score for item in theirs], abs=1e-6)
+            mine, theirs = (
+                one.search(("docs",), query=query, **more) for one in (reader, reference)
+            )  # type: ignore[arg-type]
+            assert [(item.key, item.value) for item in mine] == [
+                (item.key, item.value) for item in theirs
+            ]
+            assert [item.score for item in mine] == pytest.approx(
+                [item.score for item in theirs], abs=1e-6
+            )
 
 
 def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
@@ -202,7 +258,10 @@ def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
     zeros = with_model(lambda _: [[0, 0]])
     zeros.put(("n",), "new", {})
     with pytest.warns(UserWarning, match="different length"):
-        assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [("new", 0), ("old", None)]
+        assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [
+            ("new", 0),
+            ("old", None),
+        ]
 
 
 @pytest.mark.parametrize("minutes", [-1, math.inf, math.nan, "5"])
@@ -211,7 +270,9 @@ def test_the_sweeper_refuses_what_is_no_interval(store: HawserStore, minutes: An
         store.start_ttl_sweeper(minutes)
 
 
-def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_expired_items_are_not_shown_and_few_reads_save(
+    store: HawserStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
     clock = [1e9]
     monkeypatch.setattr(_namespace, "time", lambda: clock[0])
     long = ("订单" * 40,)  # this long name is stored only in labels, which each save must keep
@@ -237,7 +298,15 @@ def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monk
 
 def test_filters_accept_other_forms_of_a_value(store):
     store.put(
-        ("orders",), "17", {"tags": ("new", "paid"), "count": 5, "price": "9.5", "day": "2026-12-20", "by": {1: [{"a": 1, "b": 2}]}}
+        ("orders",),
+        "17",
+        {
+            "tags": ("new", "paid"),
+            "count": 5,
+            "price": "9.5",
+            "day": "2026-12-20",
+            "by": {1: [{"a": 1, "b": 2}]},
+        },
     )
     matching = [
         {"tags": ("new", "paid")},
@@ -248,14 +317,25 @@ def test_filters_accept_other_forms_of_a_value(store):
         {"day": {"$gt": "2026-12-03"}},
         {"by": {1: [{"a": 1}]}},
     ]
-    others = [{"tags": ("new",)}, {"count": {"$gt": "5"}}, {"day": {"$gt": 3}}, {"missing": {"$lt": 3}}]
-    assert [wanted for wanted in matching + others if store.search(("orders",), filter=wanted)] == matching
+    others = [
+        {"tags": ("new",)},
+        {"count": {"$gt": "5"}},
+        {"day": {"$gt": 3}},
+        {"missing": {"$lt": 3}},
+    ]
+    assert [
+        wanted for wanted in matching + others if store.search(("orders",), filter=wanted)
+    ] == matching
 
 
 def test_a_list_reads_only_the_namespaces_below_its_prefix(store, monkeypatch):
     for user in "abc":
         store.put(("users", user, "notes"), "key", {})
     listed, agents = [], store.hawser.agents
-    monkeypatch.setattr(store.hawser, "agents", lambda prefix: (listed.append(agent) or agent for agent in agents(prefix)))
+    monkeypatch.setattr(
+        store.hawser,
+        "agents",
+        lambda prefix: (listed.append(agent) or agent for agent in agents(prefix)),
+    )
     assert store.list_namespaces(prefix=("users", "b", "*")) == [("users", "b", "notes")]
     assert len(listed) == 1

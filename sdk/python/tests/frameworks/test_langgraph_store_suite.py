@@ -39,7 +39,9 @@ RULES_OF_SQLITE = (
 
 def is_for_sqlite(test: Any, case: dict[str, Any]) -> bool:
     """Report whether a case must fail. SqliteStore also joins namespaces with dots, so its batch refuses a dot."""
-    has_dot = test.__name__ == "test_batch_rejects_invalid_namespace_labels" and case["namespace"] == ("foo.bar",)
+    has_dot = test.__name__ == "test_batch_rejects_invalid_namespace_labels" and case[
+        "namespace"
+    ] == ("foo.bar",)
     return has_dot or test.__name__ in RULES_OF_SQLITE
 
 
@@ -48,9 +50,15 @@ def cases(suite: dict[str, Any]) -> Iterator[tuple[Any, dict[str, Any]]]:
     tests = [test for name, test in suite.items() if name.startswith("test_")]
     for name, kind in suite.items():
         if name.startswith("Test"):
-            tests += [getattr(kind(), method) for method in vars(kind) if method.startswith("test_")]
+            tests += [
+                getattr(kind(), method) for method in vars(kind) if method.startswith("test_")
+            ]
     for test in tests:
-        marks = [mark for mark in getattr(test, "pytestmark", []) if mark.name not in ("asyncio", "flaky")]
+        marks = [
+            mark
+            for mark in getattr(test, "pytestmark", [])
+            if mark.name not in ("asyncio", "flaky")
+        ]
         assert all(mark.name == "parametrize" for mark in marks)
         for values in itertools.product(*(mark.args[1] for mark in marks)):
             yield test, {mark.args[0]: value for mark, value in zip(marks, values, strict=True)}
@@ -62,7 +70,9 @@ def call(test: Any, case: dict[str, Any], fixtures: dict[str, Any]) -> None:
     with contextlib.ExitStack() as stack:
 
         def spy(kind: type, method: str) -> Any:
-            return stack.enter_context(mock.patch.object(kind, method, autospec=True, side_effect=getattr(kind, method)))
+            return stack.enter_context(
+                mock.patch.object(kind, method, autospec=True, side_effect=getattr(kind, method))
+            )
 
         fixtures = {**fixtures, "mocker": lambda: types.SimpleNamespace(spy=spy, stub=mock.Mock)}
         result = test(**case, **{name: make() for name, make in fixtures.items() if name in needs})
@@ -74,11 +84,16 @@ def load(package: str, name: str) -> dict[str, Any]:
     """Return the globals of a package's test file."""
     file, suite = source(package) / "tests" / name, dict[str, Any](__name__="suite")
     helpers = runpy.run_path(str(source("langgraph-checkpoint") / "tests/embed_test_utils.py"))
-    modules = {"pytest_mock": types.SimpleNamespace(MockerFixture=None), "tests.embed_test_utils": types.SimpleNamespace(**helpers)}
+    modules = {
+        "pytest_mock": types.SimpleNamespace(MockerFixture=None),
+        "tests.embed_test_utils": types.SimpleNamespace(**helpers),
+    }
     with pytest.MonkeyPatch.context() as patch:
         for module, stand_in in modules.items():
             patch.setitem(sys.modules, module, stand_in)
-        patch.setattr(pytest, "mark", pytest.MarkGenerator(_ispytest=True))  # accepts the marks of LangGraph's plugins
+        patch.setattr(
+            pytest, "mark", pytest.MarkGenerator(_ispytest=True)
+        )  # accepts the marks of LangGraph's plugins
         exec(compile(file.read_text(), file, "exec"), suite)
     return suite
 
@@ -109,7 +124,10 @@ def run(hawser: Hawser, package: str, theirs: str) -> collections.Counter[str]:
     stores: list[HawserStore] = []
     suite = load(package, "test_store.py")
     suite[theirs] = store_for(hawser, stores)
-    fixtures = {"store": suite[theirs], "fake_embeddings": lambda: suite["CharacterEmbeddings"](dims=500)}
+    fixtures = {
+        "store": suite[theirs],
+        "fake_embeddings": lambda: suite["CharacterEmbeddings"](dims=500),
+    }
     for test, case in cases(suite):
         stores.clear()
         if theirs == "SqliteStore" and is_for_sqlite(test, case):
@@ -139,7 +157,14 @@ def check_ttl(hawser: Hawser) -> None:
 
     class Store(store_for(hawser, stores)):  # type: ignore[misc]
         def __init__(self, ttl: Any = None) -> None:
-            super().__init__(ttl={"refresh_on_read": False, **(ttl or {}), "omit_expired": False, "sweep_interval_minutes": 0.0001})
+            super().__init__(
+                ttl={
+                    "refresh_on_read": False,
+                    **(ttl or {}),
+                    "omit_expired": False,
+                    "sweep_interval_minutes": 0.0001,
+                }
+            )
 
         def sweep_ttl(self) -> int:
             began, count = clock[0], super().sweep_ttl()
@@ -156,11 +181,19 @@ def check_ttl(hawser: Hawser) -> None:
         store = Store(**settings)
         awaited = ("setup", "sweep_ttl", "start_ttl_sweeper", "stop_ttl_sweeper")
         methods = {name: mock.AsyncMock(side_effect=getattr(store, name)) for name in awaited}
-        yield types.SimpleNamespace(aput=store.aput, aget=store.aget, asearch=store.asearch, **methods)
+        yield types.SimpleNamespace(
+            aput=store.aput, aget=store.aget, asearch=store.asearch, **methods
+        )
 
     suite = load("langgraph-checkpoint-sqlite", "test_ttl.py")
-    suite |= {"SqliteStore": Store, "AsyncSqliteStore": types.SimpleNamespace(from_conn_string=async_store)}
-    suite |= {"time": types.SimpleNamespace(sleep=sleep), "asyncio": types.SimpleNamespace(sleep=mock.AsyncMock(side_effect=sleep))}
+    suite |= {
+        "SqliteStore": Store,
+        "AsyncSqliteStore": types.SimpleNamespace(from_conn_string=async_store),
+    }
+    suite |= {
+        "time": types.SimpleNamespace(sleep=sleep),
+        "asyncio": types.SimpleNamespace(sleep=mock.AsyncMock(side_effect=sleep)),
+    }
     with mock.patch.object(_namespace, "time", side_effect=lambda: clock[0]):
         for test, case in cases(suite):
             call(test, case, {"temp_db_file": str})

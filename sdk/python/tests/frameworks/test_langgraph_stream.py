@@ -85,7 +85,10 @@ def answers(graph):
 
 
 def regenerate(graph):
-    graph.invoke(None, next(state.config for state in graph.get_state_history(at()) if state.next == ("node 0",)))
+    graph.invoke(
+        None,
+        next(state.config for state in graph.get_state_history(at()) if state.next == ("node 0",)),
+    )
 
 
 def add_batches(messages, batches):
@@ -95,7 +98,9 @@ def add_batches(messages, batches):
 
 
 @pytest.mark.parametrize("durability", ["async", "exit"])
-@pytest.mark.parametrize("channel", [add_messages, DeltaChannel(add_batches, snapshot_frequency=3), TranscriptChannel])
+@pytest.mark.parametrize(
+    "channel", [add_messages, DeltaChannel(add_batches, snapshot_frequency=3), TranscriptChannel]
+)
 def test_follows_the_edits_of_another_process(saver, channel, durability):
     graph = chain(saver, says("one", "two", "two", "four", "five"), channel=channel)
     for _ in range(3):
@@ -113,37 +118,56 @@ def test_follows_the_edits_of_another_process(saver, channel, durability):
 
 def test_shows_messages_of_any_form_and_size(saver):
     blocks = [{"type": "reasoning", "reasoning": "hm"}, {"type": "text", "text": "c"}]
-    messages = [{"role": "assistant", "content": "a"}, ("ai", "b"), AIMessage(blocks), AIMessage(""), {}, AIMessage("🪢" * 99_999)]
+    messages = [
+        {"role": "assistant", "content": "a"},
+        ("ai", "b"),
+        AIMessage(blocks),
+        AIMessage(""),
+        {},
+        AIMessage("🪢" * 99_999),
+    ]
     messages.append({"role": "assistant", "content": "", "tool_calls": ["malformed"]})
     chain(saver, lambda _: {"messages": messages}, channel=operator.add).invoke(QUESTION, at())
     assert page(saver) == ["a", "b", "c", "🪢" * 99_999]
 
 
-@pytest.mark.parametrize("channel", [add_messages, operator.iadd, DeltaChannel(add_batches), TranscriptChannel])
+@pytest.mark.parametrize(
+    "channel", [add_messages, operator.iadd, DeltaChannel(add_batches), TranscriptChannel]
+)
 def test_follows_a_thread_whose_input_has_no_messages(saver, channel):
-    chain(saver, lambda state: says("blocked")(state) and None, channel=channel).invoke({"text": "Write!"}, at())
+    chain(saver, lambda state: says("blocked")(state) and None, channel=channel).invoke(
+        {"text": "Write!"}, at()
+    )
     assert page(saver) == []
     builder = chain(None, lambda _: {"messages": [AIMessage("a", id="1")]}, channel=channel).builder
-    graph = builder.add_node("ask", lambda _: interrupt("Sure?")).add_edge(START, "ask").compile(saver)
+    graph = (
+        builder.add_node("ask", lambda _: interrupt("Sure?")).add_edge(START, "ask").compile(saver)
+    )
     graph.invoke({"text": "Write!"}, at())
     assert page(saver) == [answer.text for answer in answers(graph)] == ["a"]
 
 
 def test_a_channel_that_becomes_empty_does_not_fail_the_run(saver):
-    graph = chain(saver, lambda _: {"messages": [AIMessage("a")]}, lambda _: None, channel=Topic(object))
+    graph = chain(
+        saver, lambda _: {"messages": [AIMessage("a")]}, lambda _: None, channel=Topic(object)
+    )
     graph.invoke(QUESTION, at(), durability="sync")
     assert (chunks(saver), page(saver)) == (["a"], [])
 
 
 def test_a_new_process_reads_a_long_stream_and_repeats_nothing(saver):
-    chain(saver, lambda _: {"messages": [Scripted(answers=[["a"] * 1200]).invoke("Write!")]}).invoke(QUESTION, at())
+    chain(
+        saver, lambda _: {"messages": [Scripted(answers=[["a"] * 1200]).invoke("Write!")]}
+    ).invoke(QUESTION, at())
     chain(another(saver), says("b")).invoke(QUESTION, at())
     assert chunks(saver) == ["a"] * 1200 + ["b"]
 
 
 def test_commits_an_answer_before_the_next_node_runs(saver):
     seen = []
-    graph = chain(saver, says("a"), lambda _: {"messages": [("ai", "b")]}, lambda _: seen.extend(page(saver)))
+    graph = chain(
+        saver, says("a"), lambda _: {"messages": [("ai", "b")]}, lambda _: seen.extend(page(saver))
+    )
     graph.invoke(QUESTION, at(), durability="sync")
     assert seen == ["a", "b"]
 
@@ -154,7 +178,13 @@ def test_never_sends_hidden_text_that_a_later_node_redacts(saver):
     def redact(state):
         if failures:
             raise failures.pop()
-        return {"messages": [AIMessage(state["messages"][-1].text.replace("secret", "***"), id=state["messages"][-1].id)]}
+        return {
+            "messages": [
+                AIMessage(
+                    state["messages"][-1].text.replace("secret", "***"), id=state["messages"][-1].id
+                )
+            ]
+        }
 
     graph = chain(saver, says("a secret", "harmless", tags=["nostream"]), redact)
     with pytest.raises(ConnectionError):
@@ -167,14 +197,19 @@ def test_never_sends_hidden_text_that_a_later_node_redacts(saver):
 def test_keeps_the_preview_of_a_subgraph_that_waits(saver):
     graph = chain(saver, chain(None, says("I will pay."), lambda _: {"text": interrupt("Sure?")}))
     graph.invoke(QUESTION, at())
-    assert (page(saver), saver.agent("t").show().version.labels["status"]) == (["I will pay...."], "waiting")
+    assert (page(saver), saver.agent("t").show().version.labels["status"]) == (
+        ["I will pay...."],
+        "waiting",
+    )
     graph.invoke(Command(resume="yes"), at())
     assert chunks(saver) == page(saver) == ["I will pay."]
 
 
 def test_shows_the_answer_beside_a_question_until_a_deploy_removes_its_node(saver):
     def deploy(name):
-        builder = StateGraph(MessagesState).add_node("ask", lambda _: [interrupt("Sure?"), interrupt("Really?")])
+        builder = StateGraph(MessagesState).add_node(
+            "ask", lambda _: [interrupt("Sure?"), interrupt("Really?")]
+        )
         builder.add_node(name, lambda _: {"messages": [("ai", "a")]})
         return builder.add_edge(START, "ask").add_edge(START, name).compile(saver)
 
@@ -190,7 +225,9 @@ def die_after_the_last_save(url, prefix):
             os.kill(os.getpid(), signal.SIGKILL)
 
     Reconciler.advance = advance
-    chain(HawserSaver(Hawser(url), prefix=prefix, stream=True), lambda _: {"messages": [("ai", "a")]}).invoke(QUESTION, at())
+    chain(
+        HawserSaver(Hawser(url), prefix=prefix, stream=True), lambda _: {"messages": [("ai", "a")]}
+    ).invoke(QUESTION, at())
 
 
 def test_a_takeover_sends_the_answer_of_the_last_checkpoint(hawser, saver):
@@ -222,11 +259,16 @@ def test_a_cancelled_run_leaves_no_preview(saver):
             run.cancel()
             await asyncio.Event().wait()
 
-        run = asyncio.create_task(chain(saver, says("saved"), stall).ainvoke(QUESTION, at(), durability="sync"))
+        run = asyncio.create_task(
+            chain(saver, says("saved"), stall).ainvoke(QUESTION, at(), durability="sync")
+        )
         await asyncio.wait([run])
 
     asyncio.run(main())
-    assert (page(saver), saver.agent("t").show().version.labels["status"]) == (["saved"], "cancelled")
+    assert (page(saver), saver.agent("t").show().version.labels["status"]) == (
+        ["saved"],
+        "cancelled",
+    )
 
 
 def test_the_next_run_repairs_a_rollback_a_copy_and_a_deletion(saver):
@@ -263,7 +305,9 @@ def test_does_not_send_expired_answers_again(node, is_new_process):
         time.sleep(0.1)
     for text in "cd":
         chain(another(saver) if is_new_process else saver, says(text)).invoke(QUESTION, at())
-    chain(another(saver), says()).update_state(at(), {"messages": [RemoveMessage(answers(graph)[0].id)]})
+    chain(another(saver), says()).update_state(
+        at(), {"messages": [RemoveMessage(answers(graph)[0].id)]}
+    )
     assert chunks(saver) == page(saver) == ["c", "d"]
     graph.update_state(at(), {"messages": [AIMessage("A", id=answers(graph)[0].id)]})
     assert page(saver) == page(saver, earlier=earlier) == ["A", "b", "c", "d"]

@@ -22,7 +22,17 @@ RETRIES = 3  # a few tests depend on sleeps of milliseconds, and can fail on a b
 
 def run(hawser, tests):
     """Run tests of LangGraph, and return the number that passed and the names of the others."""
-    options = ["-q", "--tb=no", "--noconftest", "-o", "addopts=", "-p", "langgraph_suite", "-p", "no:cacheprovider"]
+    options = [
+        "-q",
+        "--tb=no",
+        "--noconftest",
+        "-o",
+        "addopts=",
+        "-p",
+        "langgraph_suite",
+        "-p",
+        "no:cacheprovider",
+    ]
     paths = os.pathsep.join(str(pathlib.Path(path).resolve()) for path in sys.path)
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *options, *tests],
@@ -35,13 +45,20 @@ def run(hawser, tests):
     )
     assert done.returncode in (0, 1), done.stdout + done.stderr
     passed = re.search(r"(\d+) passed", done.stdout.splitlines()[-1])
-    return int(passed[1]) if passed else 0, set(re.findall(r"^(?:FAILED|ERROR) (\S+)", done.stdout, re.MULTILINE))
+    return int(passed[1]) if passed else 0, set(
+        re.findall(r"^(?:FAILED|ERROR) (\S+)", done.stdout, re.MULTILINE)
+    )
 
 
 def test_passes_the_graph_tests_of_langgraph(hawser):
     files = sorted(source("langgraph").glob("tests/test_*.py"))
     passed, failed = run(
-        hawser, [f"tests/{file.name}" for file in files if re.search("sync_(checkpointer|store)", file.read_text())]
+        hawser,
+        [
+            f"tests/{file.name}"
+            for file in files
+            if re.search("sync_(checkpointer|store)", file.read_text())
+        ],
     )
     assert passed + len(failed) == SELECTED
     for _ in range(RETRIES):

@@ -19,8 +19,18 @@ def at(thread, **more):
 
 @pytest.fixture
 def graph(db):
-    inner = StateGraph(MessagesState).add_node("answer", lambda _: HELLO).add_edge(START, "answer").compile()
-    return StateGraph(MessagesState).add_node("inner", inner).add_edge(START, "inner").compile(checkpointer=HawserSaver(db))
+    inner = (
+        StateGraph(MessagesState)
+        .add_node("answer", lambda _: HELLO)
+        .add_edge(START, "answer")
+        .compile()
+    )
+    return (
+        StateGraph(MessagesState)
+        .add_node("inner", inner)
+        .add_edge(START, "inner")
+        .compile(checkpointer=HawserSaver(db))
+    )
 
 
 def test_a_thread_keeps_its_tags_until_a_config_replaces_them(db, graph):

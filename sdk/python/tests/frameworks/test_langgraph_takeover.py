@@ -62,7 +62,9 @@ def labels(saver, thread):
 
 def crashes(saver):
     waiting = saver.hawser.call("GET", "waiting", query={"prefix": saver._prefix}).json()["waiting"]
-    return {item["agent"].split("/")[-1]: item["text"] for item in waiting if item["kind"] == "crash"}
+    return {
+        item["agent"].split("/")[-1]: item["text"] for item in waiting if item["kind"] == "crash"
+    }
 
 
 def is_done(saver, thread):
@@ -71,7 +73,12 @@ def is_done(saver, thread):
 
 @pytest.mark.parametrize("how", ["sync", "async", "one", "own"])
 def test_one_of_several_workers_resumes_inside_the_subagent(saver, start, tmp_path, how):
-    others = [HawserSaver(saver.hawser, prefix=saver._prefix, ttl=10, writers="one" if how == "one" else "any") for _ in range(3)]
+    others = [
+        HawserSaver(
+            saver.hawser, prefix=saver._prefix, ttl=10, writers="one" if how == "one" else "any"
+        )
+        for _ in range(3)
+    ]
     with contextlib.ExitStack() as stack:
         for other in others:
             stack.enter_context(other.resume(supervisor(other, tmp_path)))
@@ -111,7 +118,13 @@ def release():
 def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_package):  # noqa: F811
     killed(start(crashing.stop_in_every_way))
     assert list(until(lambda: crashes(saver))) == ["dies"]
-    expected = {"done": "done", "asks": "waiting", "breakpoint": "waiting", "fails": "failed", "limit": "failed"}
+    expected = {
+        "done": "done",
+        "asks": "waiting",
+        "breakpoint": "waiting",
+        "fails": "failed",
+        "limit": "failed",
+    }
     expected |= {"closed": "cancelled", "unread": "cancelled"}
     assert {thread: labels(saver, thread)["status"] for thread in expected} == expected
     for _ in range(4):  # listing a thread does not count as an attempt
@@ -123,7 +136,12 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
     assert calls(tmp_path, "dies") == ALL
     assert list(saver.unfinished()) == []
 
-    assert supervisor(HawserSaver(saver.hawser, prefix=saver._prefix), tmp_path).invoke({}, at("dies"))["rounds"] == 8
+    assert (
+        supervisor(HawserSaver(saver.hawser, prefix=saver._prefix), tmp_path).invoke(
+            {}, at("dies")
+        )["rounds"]
+        == 8
+    )
     program = (
         "import graphs, sys; from hawserdb import Hawser; from hawserdb.langgraph import HawserSaver\n"
         "saver = HawserSaver(Hawser(sys.argv[1]), prefix=sys.argv[2])\n"
@@ -132,7 +150,9 @@ def test_only_the_crashed_thread_is_unfinished(saver, start, tmp_path, released_
     )
     path = os.pathsep.join([str(released_package), str(pathlib.Path(__file__).parent)])
     subprocess.run(
-        [sys.executable, "-c", program, saver.hawser.url, saver._prefix], env={**os.environ, "PYTHONPATH": path}, check=True
+        [sys.executable, "-c", program, saver.hawser.url, saver._prefix],
+        env={**os.environ, "PYTHONPATH": path},
+        check=True,
     )
     assert graph.get_state(at("dies")).values["messages"] == ["x"]
 
@@ -144,11 +164,15 @@ def test_a_thread_that_keeps_crashing_is_left_to_a_person(saver, start, tmp_path
         killed(start(crashing.resume_forever, "poison"))
     with saver.resume(supervisor(saver, tmp_path)):
         until(lambda: is_done(saver, "innocent") and "hawser.crashed" in labels(saver, "poison"))
-    assert crashes(saver) == {"poison": "its process died 4 times at the same step, so it is no longer resumed"}
+    assert crashes(saver) == {
+        "poison": "its process died 4 times at the same step, so it is no longer resumed"
+    }
     assert calls(tmp_path, "poison") == ["plan", "search", "read", "read", "read", "read"]
     assert list(saver.unfinished()) == []
 
-    killed(start(crashing.crash, "poison", "again"))  # a manual attempt starts a new count, and is taken over in turn
+    killed(
+        start(crashing.crash, "poison", "again")
+    )  # a manual attempt starts a new count, and is taken over in turn
     with saver.resume(supervisor(saver, tmp_path)):
         until(lambda: is_done(saver, "poison"))
 
@@ -177,7 +201,9 @@ def test_a_run_survives_the_loss_of_its_lease(saver):
         until(lambda: saver._monitor.hold is not hold and not crashes(saver))
         return {"messages": ["answer"]}
 
-    assert echo(saver, work).invoke({"messages": []}, at(), durability="sync")["messages"] == ["answer"]
+    assert echo(saver, work).invoke({"messages": []}, at(), durability="sync")["messages"] == [
+        "answer"
+    ]
 
 
 @pytest.mark.parametrize("durability", ["sync", "async"])
@@ -187,12 +213,20 @@ def test_a_turn_needs_no_additional_call(hawser, monkeypatch, durability):
     graph.invoke({"messages": []}, at())
     before, made, call = hawser.agent(f"{saver._prefix}/t").show().head, [], hawser._transport.call
     with monkeypatch.context() as patch:
-        patch.setattr(hawser._transport, "call", lambda method, path, **more: made.append(path) or call(method, path, **more))
+        patch.setattr(
+            hawser._transport,
+            "call",
+            lambda method, path, **more: made.append(path) or call(method, path, **more),
+        )
         graph.invoke({"messages": []}, at(), durability=durability)
-    assert {path for path in made if saver._prefix in path or path.startswith(("cluster", "queues"))} == {
-        f"state/{saver._prefix}/t"
-    }
-    versions = [version for version in hawser.agent(f"{saver._prefix}/t").versions() if version.number > before]
+    assert {
+        path for path in made if saver._prefix in path or path.startswith(("cluster", "queues"))
+    } == {f"state/{saver._prefix}/t"}
+    versions = [
+        version
+        for version in hawser.agent(f"{saver._prefix}/t").versions()
+        if version.number > before
+    ]
     assert versions[0].labels["status"] == "done"
     assert "hawser.lease" not in versions[0].labels
     assert versions[-1].labels["hawser.lease"] == saver._monitor.hold.lease
@@ -228,7 +262,10 @@ def test_below_level_4_nothing_is_labelled(hawser, monkeypatch):
     monkeypatch.setattr("hawserdb.langgraph._monitor.QUEUE_LEVEL", 99)
     saver = HawserSaver(hawser, prefix=f"takeover-{uuid.uuid4()}", ttl=11)
     assert echo(saver).invoke({"messages": []}, at())["messages"] == ["answer"]
-    assert not any({"hawser.lease", "status"} & set(version.labels) for version in hawser.agent(f"{saver._prefix}/t").versions())
+    assert not any(
+        {"hawser.lease", "status"} & set(version.labels)
+        for version in hawser.agent(f"{saver._prefix}/t").versions()
+    )
     assert saver._monitor.hold is None
     assert list(saver.unfinished()) == []
 
@@ -238,7 +275,9 @@ def test_mistakes_in_run_are_reported(saver, start, tmp_path, caplog):
     with pytest.raises(TypeError, match="run must be a function"):
         saver.resume(graph, run="invoke")
     killed(start(crashing.crash, "t"))
-    with saver.resume(graph, run=lambda config: graph.stream(None, config)):  # the stream is never read
+    with saver.resume(
+        graph, run=lambda config: graph.stream(None, config)
+    ):  # the stream is never read
         until(lambda: "run returned before it started the graph" in caplog.text)
     assert calls(tmp_path, "t") == ["plan", "search", "read"]
 
@@ -249,7 +288,10 @@ def test_resume_rejects_a_graph_of_another_saver(saver):
 
 
 def test_code_for_postgresql_runs(hawser):
-    with HawserStore.from_conn_string(hawser.url) as store, HawserSaver.from_conn_string(hawser.url, pipeline=True) as saver:
+    with (
+        HawserStore.from_conn_string(hawser.url) as store,
+        HawserSaver.from_conn_string(hawser.url, pipeline=True) as saver,
+    ):
         store.setup()
         saver.setup()
         store.put(("postgres",), "key", {"n": 1})
@@ -270,7 +312,12 @@ def test_code_for_postgresql_runs(hawser):
 
 @pytest.mark.parametrize("kind", [HawserSaver, HawserStore])
 @pytest.mark.parametrize(
-    "text", ["postgres://u:hunter2@db/x", " PostgreSQL+psycopg://u:hunter2@db:5432/x?sslmode=disable", "host=db password=hunter2"]
+    "text",
+    [
+        "postgres://u:hunter2@db/x",
+        " PostgreSQL+psycopg://u:hunter2@db:5432/x?sslmode=disable",
+        "host=db password=hunter2",
+    ],
 )
 def test_a_postgresql_string_is_rejected_without_its_password(kind, text):
     with pytest.raises(Invalid, match="is for PostgreSQL") as raised:

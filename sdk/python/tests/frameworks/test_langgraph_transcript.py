@@ -31,7 +31,11 @@ def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> li
         number = len(state["messages"])
         if state["messages"][-1].content == "wait":
             graph_of(other).invoke(said("meanwhile"), WHERE, durability="sync")
-        return {"messages": [AIMessage(f"answer {number}", id=f"a{number}-{state['messages'][-1].content}")]}
+        return {
+            "messages": [
+                AIMessage(f"answer {number}", id=f"a{number}-{state['messages'][-1].content}")
+            ]
+        }
 
     def graph_of(saver: BaseCheckpointSaver[Any]) -> Any:
         builder = StateGraph(Talk)
@@ -45,7 +49,9 @@ def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> li
     graph = graph_of(saver)
     for turn in range(3):
         graph.invoke(said(f"turn {turn}"), WHERE, durability="sync")
-    past = next(state for state in graph.get_state_history(WHERE) if len(state.values["messages"]) == 3)
+    past = next(
+        state for state in graph.get_state_history(WHERE) if len(state.values["messages"]) == 3
+    )
     graph.update_state(WHERE, {"messages": [RemoveMessage("turn 1")]})
     graph.invoke(said("after a change"), WHERE, durability="sync")
     graph.invoke(None, past.config, durability="sync")
@@ -55,9 +61,17 @@ def talk(saver: BaseCheckpointSaver[Any], other: BaseCheckpointSaver[Any]) -> li
 
 
 @pytest.mark.parametrize("secret", [False, True])
-def test_transcripts_tell_what_the_saver_in_memory_tells(hawser: testing.Server, secret: bool) -> None:
-    more: Any = {"serde": EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")} if secret else {}
+def test_transcripts_tell_what_the_saver_in_memory_tells(
+    hawser: testing.Server, secret: bool
+) -> None:
+    more: Any = (
+        {"serde": EncryptedSerializer.from_pycryptodome_aes(key=b"0123456789abcdef")}
+        if secret
+        else {}
+    )
     prefix = f"transcripts-{secret}"
-    mine = talk(HawserSaver(hawser, prefix=prefix, **more), HawserSaver(hawser, prefix=prefix, **more))
+    mine = talk(
+        HawserSaver(hawser, prefix=prefix, **more), HawserSaver(hawser, prefix=prefix, **more)
+    )
     memory = InMemorySaver()
     assert mine == talk(memory, memory)

@@ -37,7 +37,12 @@ async def story(session: Session) -> list[Any]:
     await session.add_items([])
     await session.add_items(items(1, 2))
     await session.add_items(items(3))
-    told += [await session.get_items(), await session.get_items(2), await session.get_items(9), await session.get_items(0)]
+    told += [
+        await session.get_items(),
+        await session.get_items(2),
+        await session.get_items(9),
+        await session.get_items(0),
+    ]
     told += [await session.pop_item(), await session.get_items()]
     await session.clear_session()
     told += [await session.get_items(), await session.pop_item()]
@@ -99,11 +104,16 @@ def test_two_processes_begin_a_session_during_an_outage(hawser: testing.Server) 
     """One process gets no response to its first save, and another process adds items before the retry."""
     with Relay(hawser.url) as relay, Hawser(relay.url) as client:
         one, two = HawserSession("begun", client), HawserSession("begun", hawser)
-        relay.faults = [None, lambda: asyncio.run(two.add_items(items(1)))]  # the first request reads
+        relay.faults = [
+            None,
+            lambda: asyncio.run(two.add_items(items(1))),
+        ]  # the first request reads
         asyncio.run(one.add_items(items(2)))
         assert asyncio.run(two.get_items()) == items(1, 2)
         assert relay.faults == []
-        assert relay.requests[1]["Content-Length"] == "0"  # so a retry that arrives after a delete leaves the session empty
+        assert (
+            relay.requests[1]["Content-Length"] == "0"
+        )  # so a retry that arrives after a delete leaves the session empty
 
 
 def test_takes_only_a_client() -> None:
@@ -130,33 +140,63 @@ def test_the_example_remembers(hawser: testing.Server) -> None:
     for count in (1, 2):
         command = [sys.executable, EXAMPLE]
         output = subprocess.run(
-            command, env={**os.environ, "HAWSER_URL": hawser.url}, capture_output=True, text=True, check=True
+            command,
+            env={**os.environ, "HAWSER_URL": hawser.url},
+            capture_output=True,
+            text=True,
+            check=True,
         ).stdout
         assert output == f"You have asked {count} times.\n"
 
 
 def test_passes_the_session_tests_of_the_sdk(hawser: testing.Server) -> None:
     """openai_suite.py lists the tests that are specific to SQLite."""
-    files = [f"tests/memory/test_session{name}.py" for name in ("", "_limit", "_pending_async_calls")]
-    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "openai_suite", "-p", "no:cacheprovider", *files]
+    files = [
+        f"tests/memory/test_session{name}.py" for name in ("", "_limit", "_pending_async_calls")
+    ]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "--tb=short",
+        "-p",
+        "openai_suite",
+        "-p",
+        "no:cacheprovider",
+        *files,
+    ]
     environment = {
         **os.environ,
         "HAWSER_URL": hawser.url,
         "PYTHONPATH": os.pathsep.join(str(pathlib.Path(p).resolve()) for p in sys.path),
     }
-    done = subprocess.run(command, cwd=source("openai-agents"), env=environment, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        command,
+        cwd=source("openai-agents"),
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
-    counts = {kind: int(count) for count, kind in re.findall(r"(\d+) (\w+)", done.stdout.splitlines()[-1])}
+    counts = {
+        kind: int(count) for count, kind in re.findall(r"(\d+) (\w+)", done.stdout.splitlines()[-1])
+    }
     assert counts["passed"] == 111, counts
     assert counts["deselected"] == 28
     assert not counts.keys() & {"skipped", "xfailed"}
 
 
-@pytest.mark.parametrize("name", ["ends in a space ", "繩" * 200, "half \ud83d"], ids=["space", "long", "half"])
+@pytest.mark.parametrize(
+    "name", ["ends in a space ", "繩" * 200, "half \ud83d"], ids=["space", "long", "half"]
+)
 def test_takes_any_id_and_any_text(hawser: testing.Server, name: str) -> None:
     odd: list[Any] = [{"role": "user", "content": "cut \ud83d \\\x00", "score": float("inf")}]
     asyncio.run(HawserSession(name, hawser).add_items(items(1) + odd))
-    assert asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items()) == odd
+    assert (
+        asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items()) == odd
+    )
     assert asyncio.run(HawserSession(name + " ", hawser).get_items()) == []
 
 
@@ -179,17 +219,25 @@ def test_compacts_like_sqlite(hawser, limit):
             async def get_response(self, system_instructions, input, *_, **__):  # noqa: A002
                 seen.append(input)
                 text = ResponseOutputText(type="output_text", text="Yes.", annotations=[])
-                message = ResponseOutputMessage(id="m1", type="message", role="assistant", status="completed", content=[text])
+                message = ResponseOutputMessage(
+                    id="m1", type="message", role="assistant", status="completed", content=[text]
+                )
                 return ModelResponse([message], Usage(), "r1")
 
         async def compact(**request):
             seen.append(request["input"])
-            return types.SimpleNamespace(output=[{"type": "compaction", "encrypted_content": "summary"}])
+            return types.SimpleNamespace(
+                output=[{"type": "compaction", "encrypted_content": "summary"}]
+            )
 
         await inner.add_items(past)
         client = types.SimpleNamespace(responses=types.SimpleNamespace(compact=compact))
         session = OpenAIResponsesCompactionSession(
-            "chat", inner, client=client, compaction_mode="input", should_trigger_compaction=lambda _: True
+            "chat",
+            inner,
+            client=client,
+            compaction_mode="input",
+            should_trigger_compaction=lambda _: True,
         )
         await Runner.run(Agent(name="harbour", model=Scripted()), "Is it free?", session=session)
         return seen, await inner.get_items(100)
@@ -197,7 +245,12 @@ def test_compacts_like_sqlite(hawser, limit):
     with contextlib.closing(SQLiteSession("chat", session_settings={"limit": limit})) as sqlite:
         expected = asyncio.run(turn(sqlite))
     assert expected[1][-1]["type"] == "compaction"
-    assert asyncio.run(turn(HawserSession(f"compact-{limit}", hawser, session_settings={"limit": limit}))) == expected
+    assert (
+        asyncio.run(
+            turn(HawserSession(f"compact-{limit}", hawser, session_settings={"limit": limit}))
+        )
+        == expected
+    )
 
 
 def test_a_compaction_keeps_what_another_process_has_added(hawser):
@@ -207,7 +260,9 @@ def test_a_compaction_keeps_what_another_process_has_added(hawser):
         snapshot = await one._get_compaction_snapshot(2)
         await two.add_items(items(2))
         assert not await snapshot.replace_suffix(0, items(9))
-        snapshot = await one._get_compaction_snapshot(2, prune_prefix=lambda item: item == items(1)[0])
+        snapshot = await one._get_compaction_snapshot(
+            2, prune_prefix=lambda item: item == items(1)[0]
+        )
         assert await snapshot.replace_suffix(0, items(9))
         assert await two.get_items() == items(2, 9)
 

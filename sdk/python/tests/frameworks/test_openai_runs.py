@@ -52,7 +52,11 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     """Run the program of the guide with a model that needs no key. The second run does not call the model."""
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
-    [program] = [found for found in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL) if "run_agent" in found]
+    [program] = [
+        found
+        for found in re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)
+        if "run_agent" in found
+    ]
     names = {"agent": Agent(name="writer", model=ScriptedModel([[assistant_message("a rope")]]))}
     exec(program, names)
     for _ in range(2):
@@ -63,7 +67,9 @@ def test_hands_over(hawser: testing.Server) -> None:
     """Continue a run in which one agent handed over to another, and each was asked once."""
     writer = Agent(name="writer", model=ScriptedModel([[assistant_message("a poem")]]))
     editor = Agent(
-        name="editor", model=ScriptedModel([[function_call("transfer_to_writer", {}, call_id="t1")]]), handoffs=[handoff(writer)]
+        name="editor",
+        model=ScriptedModel([[function_call("transfer_to_writer", {}, call_id="t1")]]),
+        handoffs=[handoff(writer)],
     )
 
     @durable.workflow
@@ -105,8 +111,14 @@ def test_a_tool_asks(hawser: testing.Server) -> None:
             made.append(answer)
             return answer
 
-        result = await run_agent(run, Agent(name="decider", model=model, tools=[count, choose]), "Decide!")
-        return [item["output"] for item in result.to_input_list() if item.get("type") == "function_call_output"]  # type: ignore[misc]
+        result = await run_agent(
+            run, Agent(name="decider", model=model, tools=[count, choose]), "Decide!"
+        )
+        return [
+            item["output"]
+            for item in result.to_input_list()
+            if item.get("type") == "function_call_output"
+        ]  # type: ignore[misc]
 
     decide.start("decide", hawser=hawser)
     with pytest.raises(Stopped), hawser.agent("runs/decide").claim(ttl=60) as own:
@@ -124,7 +136,8 @@ def calling(*calls: Any) -> ScriptedModel:
 
 def item(kind: str, **fields: Any) -> Any:
     return construct_type(
-        type_=TResponseOutputItem, value={"type": kind, "id": kind, "call_id": kind, "status": "completed", **fields}
+        type_=TResponseOutputItem,
+        value={"type": kind, "id": kind, "call_id": kind, "status": "completed", **fields},
     )
 
 
@@ -152,12 +165,26 @@ def test_an_agent_that_is_a_tool_asks(hawser: testing.Server, answer: str, strea
         made.append("pay")
 
     agent = Agent(
-        name="clerk", tools=[look, pay], model=calling(*(function_call(name, {}, call_id=name) for name in ("look", "pay")))
+        name="clerk",
+        tools=[look, pay],
+        model=calling(*(function_call(name, {}, call_id=name) for name in ("look", "pay"))),
     )
     for name in ("manager", "boss"):
-        tool = agent.as_tool("inner", "Does it.", on_stream=(lambda event: None) if streams else None, failure_error_function=None)
-        agent = Agent(name=name, tools=[tool], model=calling(function_call("inner", {"input": "pay"}, call_id=name)))
-    assert finish(hawser, workflow_of(agent), ("Agent 'clerk' wants to call pay", answer), GOOD) == "done"
+        tool = agent.as_tool(
+            "inner",
+            "Does it.",
+            on_stream=(lambda event: None) if streams else None,
+            failure_error_function=None,
+        )
+        agent = Agent(
+            name=name,
+            tools=[tool],
+            model=calling(function_call("inner", {"input": "pay"}, call_id=name)),
+        )
+    assert (
+        finish(hawser, workflow_of(agent), ("Agent 'clerk' wants to call pay", answer), GOOD)
+        == "done"
+    )
     assert made == (["look", "pay"] if answer == "yes" else ["look"])
 
 
@@ -172,9 +199,15 @@ def test_a_policy_asks_about_what_it_cannot_see(hawser: testing.Server) -> None:
     def pay(amount: int = 1000) -> None:
         made.append(amount)
 
-    model = calling(function_call("pay", {"amount": 5}, call_id="small"), function_call("pay", {}, call_id="big"))
+    model = calling(
+        function_call("pay", {"amount": 5}, call_id="small"),
+        function_call("pay", {}, call_id="big"),
+    )
     finish(
-        hawser, workflow_of(Agent(name="a", tools=[pay], model=model)), ("Agent 'a' wants to call pay with {} (big)", "no"), GOOD
+        hawser,
+        workflow_of(Agent(name="a", tools=[pay], model=model)),
+        ("Agent 'a' wants to call pay with {} (big)", "no"),
+        GOOD,
     )
     assert made == [5]
 
@@ -217,7 +250,12 @@ def test_no_kind_of_tool_runs_again(hawser: testing.Server) -> None:
         LocalShellTool(did("local")),
         CustomTool("note", "Note.", did("note")),
         ApplyPatchTool(type("Editor", (), {"update_file": staticmethod(time_out)})()),
-        ComputerTool(ComputerProvider(lambda run_context: computer(), lambda run_context, computer: disposed.append(computer))),
+        ComputerTool(
+            ComputerProvider(
+                lambda run_context: computer(),
+                lambda run_context, computer: disposed.append(computer),
+            )
+        ),
         hang,
     ]
     model = calling(
@@ -225,13 +263,24 @@ def test_no_kind_of_tool_runs_again(hawser: testing.Server) -> None:
         item("local_shell_call", action={"type": "exec", "command": ["ls"], "env": {}}),
         item("custom_tool_call", name="note", input="this"),
         item("apply_patch_call", operation={"type": "update_file", "path": "a", "diff": "+"}),
-        item("computer_call", action={"type": "click", "x": 1, "y": 2, "button": "left"}, pending_safety_checks=[]),
+        item(
+            "computer_call",
+            action={"type": "click", "x": 1, "y": 2, "button": "left"},
+            pending_safety_checks=[],
+        ),
         function_call("remote", {}, call_id="remote"),
         function_call("hang", {}, call_id="hang"),
     )
-    agent = Agent(name="a", tools=tools, model=model, mcp_servers=[type("Server", (MCPServer,), methods)()])
+    agent = Agent(
+        name="a", tools=tools, model=model, mcp_servers=[type("Server", (MCPServer,), methods)()]
+    )
     assert (
-        finish(hawser, workflow_of(agent), ("""Agent 'a' wants to call shell with {"commands": ["git push"]}""", "yes"), GOOD)
+        finish(
+            hawser,
+            workflow_of(agent),
+            ("""Agent 'a' wants to call shell with {"commands": ["git push"]}""", "yes"),
+            GOOD,
+        )
         == "done"
     )
     assert made == ["shell", "local", "note", "patch", "click", "screenshot", "remote", "hang"]
@@ -243,7 +292,10 @@ def test_a_named_model_is_asked_as_by_the_runner(hawser: testing.Server) -> None
     call = item("function_call", name="look", arguments="{}", **{"async": False})
     model = ScriptedModel([[call], [assistant_message("half \ud83d")]] * 2)
     agent = Agent(name="a", tools=[function_tool(lambda: "a rope", name_override="look")])
-    config = {"model": "gpt-5", "model_provider": type("Provider", (ModelProvider,), {"get_model": lambda *_: model})()}
+    config = {
+        "model": "gpt-5",
+        "model_provider": type("Provider", (ModelProvider,), {"get_model": lambda *_: model})(),
+    }
     asyncio.run(Runner.run(agent, "Go!", run_config=config))
     assert finish(hawser, workflow_of(agent, run_config=config), GOOD) == "half \ud83d"
     plain, recorded = model.calls[1], model.calls[3]
@@ -270,14 +322,20 @@ def test_streams(hawser: testing.Server) -> None:
     def pay() -> str:
         return "paid"
 
-    agent = Agent(name="a", tools=[pay], model=Model([[function_call("pay", {}, call_id="p")], [assistant_message("done")]]))
+    agent = Agent(
+        name="a",
+        tools=[pay],
+        model=Model([[function_call("pay", {}, call_id="p")], [assistant_message("done")]]),
+    )
     session = HawserSession("streamed", hawser)
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> list[str]:
         result = run_agent_streamed(run, agent, "Go!", session=session)
         async for event in result.stream_events():
-            if event.type == "raw_response_event" and isinstance(event.data, ResponseTextDeltaEvent):
+            if event.type == "raw_response_event" and isinstance(
+                event.data, ResponseTextDeltaEvent
+            ):
                 arrived.append(event.data.delta)  # noqa: PERF401
         return [result.final_output, await run.ask("Good?")]
 
@@ -300,8 +358,19 @@ def test_a_session_gets_each_item_once(hawser: testing.Server, has_added: bool) 
                 raise failures.pop()
 
     session, model = Session("s", session_settings={"limit": 1}), calling()
-    asyncio.run(SQLiteSession.add_items(session, [{"content": "Old", "role": "user"}, {"content": "Go!", "role": "user"}]))
-    assert finish(hawser, workflow_of(Agent(name="a", model=model), session=session), GOOD) == "done"
+    asyncio.run(
+        SQLiteSession.add_items(
+            session, [{"content": "Old", "role": "user"}, {"content": "Go!", "role": "user"}]
+        )
+    )
+    assert (
+        finish(hawser, workflow_of(Agent(name="a", model=model), session=session), GOOD) == "done"
+    )
     assert [one["content"] for one in model.calls[0].input] == ["Go!", "Go!"]
-    assert [one["role"] for one in asyncio.run(session.get_items(9))] == ["user", "user", "user", "assistant"]
+    assert [one["role"] for one in asyncio.run(session.get_items(9))] == [
+        "user",
+        "user",
+        "user",
+        "assistant",
+    ]
     session.close()

@@ -55,7 +55,11 @@ def is_private(path: str) -> bool:
 
 def checked_imports(source: str) -> list[str]:
     """Return the full names of the imports that are inside of ``with RELEASE.checked(...)``."""
-    blocks = [node for node in ast.parse(source).body if isinstance(node, ast.With) and ".checked(" in ast.unparse(node.items[0])]
+    blocks = [
+        node
+        for node in ast.parse(source).body
+        if isinstance(node, ast.With) and ".checked(" in ast.unparse(node.items[0])
+    ]
     return [path for block in blocks for statement in block.body for path, _ in imports(statement)]
 
 
@@ -106,7 +110,9 @@ def error_of_import(patch: pytest.MonkeyPatch, module: str) -> str:
     patch.setattr(sys.modules[parent], last, sys.modules[name])
     with mock.patch.dict(sys.modules):
         for loaded in [*sys.modules]:
-            if f"{loaded}.".startswith((f"{name}.", "hawserdb._adapters.compat.", "hawserdb._adapters.langchain_tokens.")):
+            if f"{loaded}.".startswith(
+                (f"{name}.", "hawserdb._adapters.compat.", "hawserdb._adapters.langchain_tokens.")
+            ):
                 del sys.modules[loaded]
         try:
             importlib.import_module(name)
@@ -118,7 +124,10 @@ def error_of_import(patch: pytest.MonkeyPatch, module: str) -> str:
 @pytest.mark.parametrize("adapter", ADAPTERS)
 def test_each_missing_name_gives_one_clear_error(adapter):
     importlib.import_module(f"hawserdb.{ADAPTERS[adapter]}")
-    paths = [*checked_parts(adapter), *(path for path in checked_imports(source_of(adapter)) if is_private(path))]
+    paths = [
+        *checked_parts(adapter),
+        *(path for path in checked_imports(source_of(adapter)) if is_private(path)),
+    ]
     assert paths
     for path in paths:
         with pytest.MonkeyPatch.context() as patch:
@@ -131,8 +140,15 @@ def test_each_missing_name_gives_one_clear_error(adapter):
 @pytest.mark.parametrize("adapter", ADAPTERS)
 def test_each_missing_module_gives_one_clear_error(adapter):
     importlib.import_module(f"hawserdb.{ADAPTERS[adapter]}")
-    owners = {path.rpartition(".")[0] for path in [*checked_parts(adapter), *checked_imports(source_of(adapter))]}
-    modules = {name for name in sys.modules if "._" in name and any(f"{owner}.".startswith(f"{name}.") for owner in owners)}
+    owners = {
+        path.rpartition(".")[0]
+        for path in [*checked_parts(adapter), *checked_imports(source_of(adapter))]
+    }
+    modules = {
+        name
+        for name in sys.modules
+        if "._" in name and any(f"{owner}.".startswith(f"{name}.") for owner in owners)
+    }
     for module in sorted(modules):
         with pytest.MonkeyPatch.context() as patch:
             remove(patch, module)
@@ -162,11 +178,20 @@ def test_a_postgres_saver_without_its_cursor_gives_one_clear_error(monkeypatch):
 def test_older_releases_need_not_have_the_names_of_later_releases(monkeypatch):
     importlib.import_module("hawserdb.openai")
     importlib.import_module("hawserdb.langgraph")
-    older, version = {"openai-agents": "0.24.0", "langgraph-checkpoint": "4.3.0"}, importlib.metadata.version
-    monkeypatch.setattr(importlib.metadata, "version", lambda name: older.get(name) or version(name))
+    older, version = (
+        {"openai-agents": "0.24.0", "langgraph-checkpoint": "4.3.0"},
+        importlib.metadata.version,
+    )
+    monkeypatch.setattr(
+        importlib.metadata, "version", lambda name: older.get(name) or version(name)
+    )
     remove(monkeypatch, "agents.memory.SessionABC._take_history_window")
     remove(monkeypatch, "langgraph.checkpoint.serde.types._TranscriptRef")
-    assert error_of_import(monkeypatch, "openai") == error_of_import(monkeypatch, "langgraph") == "no error"
+    assert (
+        error_of_import(monkeypatch, "openai")
+        == error_of_import(monkeypatch, "langgraph")
+        == "no error"
+    )
 
 
 def undeclared_names(source: str, parts: dict[str, str]) -> set[str]:
@@ -175,31 +200,60 @@ def undeclared_names(source: str, parts: dict[str, str]) -> set[str]:
     used, own = set(), set()
     for node in ast.walk(tree):
         match node:
-            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()) if not is_in_subclass(tree, node):
+            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()) if (
+                not is_in_subclass(tree, node)
+            ):
                 own.add(name)
-            case ast.Attribute(attr=name) | ast.Constant(value=str(name)) | ast.keyword(arg=str(name)):
+            case (
+                ast.Attribute(attr=name)
+                | ast.Constant(value=str(name))
+                | ast.keyword(arg=str(name))
+            ):
                 used.add(name)
             case ast.ClassDef(bases=[_, *_]):
                 used.update(members(node))
             case ast.ClassDef():
-                used.update(ast.unparse(item.targets[0]) for item in node.body if isinstance(item, ast.Assign))
-                own.update(ast.unparse(item.target) for item in node.body if isinstance(item, ast.AnnAssign))
+                used.update(
+                    ast.unparse(item.targets[0])
+                    for item in node.body
+                    if isinstance(item, ast.Assign)
+                )
+                own.update(
+                    ast.unparse(item.target)
+                    for item in node.body
+                    if isinstance(item, ast.AnnAssign)
+                )
                 own.update(item.name for item in node.body if isinstance(item, ast.FunctionDef))
-    declared = {name for path, value in parts.items() for name in (*path.split("."), value.removeprefix("="))}
+    declared = {
+        name
+        for path, value in parts.items()
+        for name in (*path.split("."), value.removeprefix("="))
+    }
     private = {name for name in used - own if PRIVATE.fullmatch(name)}
-    prefixes = {name for name in private if any(value.startswith(f"={name}") for value in parts.values())}
-    paths = {path for node in ast.walk(tree) for path, _ in imports(node)} - set(checked_imports(source))
+    prefixes = {
+        name for name in private if any(value.startswith(f"={name}") for value in parts.values())
+    }
+    paths = {path for node in ast.walk(tree) for path, _ in imports(node)} - set(
+        checked_imports(source)
+    )
     unchecked = {path for path in paths if is_private(path)}
     return (private - declared - prefixes) | unchecked
 
 
 def is_in_subclass(tree: ast.AST, node: ast.AST) -> bool:
-    return any(node in ast.walk(kind) for kind in ast.walk(tree) if isinstance(kind, ast.ClassDef) and kind.bases)
+    return any(
+        node in ast.walk(kind)
+        for kind in ast.walk(tree)
+        if isinstance(kind, ast.ClassDef) and kind.bases
+    )
 
 
 @pytest.mark.parametrize("adapter", ADAPTERS)
 def test_each_private_name_is_declared(adapter):
-    assert undeclared_names(source_of(adapter), {**checked_parts(adapter), POSTGRES_CURSOR: ""}) <= NOT_NAMES
+    assert (
+        undeclared_names(source_of(adapter), {**checked_parts(adapter), POSTGRES_CURSOR: ""})
+        <= NOT_NAMES
+    )
 
 
 @pytest.mark.parametrize(

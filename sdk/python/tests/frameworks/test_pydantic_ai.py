@@ -41,7 +41,9 @@ class Rope(BaseModel):
 
 
 def calls(*names: str) -> ModelResponse:
-    return ModelResponse([ToolCallPart(name, {}, f"{name}-{number}") for number, name in enumerate(names)])
+    return ModelResponse(
+        [ToolCallPart(name, {}, f"{name}-{number}") for number, name in enumerate(names)]
+    )
 
 
 def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
@@ -50,7 +52,12 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
     seen: list[list[Any]] = []
 
     async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
-        parts = [part for message in messages for part in message.parts if part.part_kind == "tool-return"]
+        parts = [
+            part
+            for message in messages
+            for part in message.parts
+            if part.part_kind == "tool-return"
+        ]
         if not parts:
             return calls("measure", "photograph", "repair", "sell", "choose")
         seen.append([(part.tool_name, part.content, part.outcome, part.metadata) for part in parts])
@@ -68,7 +75,9 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
         @agent.tool_plain
         def photograph() -> ToolReturn:
             made.append("photograph")
-            return ToolReturn(BinaryContent(b"\xff\x00", media_type="image/png"), metadata={"camera": 1})
+            return ToolReturn(
+                BinaryContent(b"\xff\x00", media_type="image/png"), metadata={"camera": 1}
+            )
 
         @agent.tool_plain(retries=3)
         def repair() -> str:
@@ -119,7 +128,11 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
 def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> None:
     async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
         [*_, last] = messages[-1].parts
-        return ModelResponse([TextPart(str(last.content))]) if last.part_kind == "tool-return" else calls("sink")
+        return (
+            ModelResponse([TextPart(str(last.content))])
+            if last.part_kind == "tool-return"
+            else calls("sink")
+        )
 
     agent: Agent[None, str] = Agent(FunctionModel(answer), name="captain")
 
@@ -129,18 +142,25 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
 
     @durable.workflow
     async def sail(run: durable.AsyncRun, *keys: str) -> list[str]:
-        return [(await agent.run(f"Go {n}!", capabilities=[HawserDurability(run, key=key)])).output for n, key in enumerate(keys)]
+        return [
+            (await agent.run(f"Go {n}!", capabilities=[HawserDurability(run, key=key)])).output
+            for n, key in enumerate(keys)
+        ]
 
     def sailed(run: str, *keys: str) -> Any:
         sail.start(run, *keys, hawser=hawser)
         with pytest.raises(Stopped), hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             sail._continue(own)
-        durable.answer(run, "no", question="The agent wants to call sink with {} (sink-0)", hawser=hawser)
+        durable.answer(
+            run, "no", question="The agent wants to call sink with {} (sink-0)", hawser=hawser
+        )
         with hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             return sail._continue(own)
 
     assert sailed("sail", "", "second") == ["The tool call was denied."] * 2
-    with pytest.raises(Invalid, match="two steps with the key 'captain: answer 1'; give each step a unique key"):
+    with pytest.raises(
+        Invalid, match="two steps with the key 'captain: answer 1'; give each step a unique key"
+    ):
         sailed("sail-2", "", "")
 
 
@@ -184,13 +204,17 @@ def test_errors_are_outcomes(hawser: testing.Server) -> None:
 
 
 class Derived(ProcessHistory[None]):
-    async def process_history(self, ctx: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+    async def process_history(
+        self, ctx: RunContext[None], messages: list[ModelMessage]
+    ) -> list[ModelMessage]:
         return await super().process_history(ctx, messages)
 
 
 class Decorated(ProcessHistory[None]):
     @functools.wraps(ProcessHistory.process_history)
-    async def process_history(self, ctx: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+    async def process_history(
+        self, ctx: RunContext[None], messages: list[ModelMessage]
+    ) -> list[ModelMessage]:
         return await ProcessHistory.process_history(self, ctx, messages)
 
 
@@ -208,14 +232,23 @@ def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind:
     made: list[str] = []
     seen: list[str] = []
 
-    async def summarize(context: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+    async def summarize(
+        context: RunContext[None], messages: list[ModelMessage]
+    ) -> list[ModelMessage]:
         made.append("summary")
         return [ModelRequest([UserPromptPart(f"wording {len(made)}")]), *messages[1:]]
 
     def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
-        seen[:] = [str(part.content) for message in messages for part in message.parts if part.part_kind == "user-prompt"]
+        seen[:] = [
+            str(part.content)
+            for message in messages
+            for part in message.parts
+            if part.part_kind == "user-prompt"
+        ]
         made.append("answer")
-        return ModelResponse([TextPart("done") if len(made) > 6 else ToolCallPart("look", {}, str(len(made)))])
+        return ModelResponse(
+            [TextPart("done") if len(made) > 6 else ToolCallPart("look", {}, str(len(made)))]
+        )
 
     def look(context: RunContext[None]) -> str:
         made.append("look")
@@ -226,10 +259,19 @@ def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind:
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> list[str]:
-        more: Any = {"model": FunctionModel(answer), "toolsets": [FunctionToolset([look])], "capabilities": [HawserDurability(run)]}
+        more: Any = {
+            "model": FunctionModel(answer),
+            "toolsets": [FunctionToolset([look])],
+            "capabilities": [HawserDurability(run)],
+        }
         messages = (await agent.run("Go!", **more)).all_messages()
         await run.ask("Good?")
-        return [str(part.content) for message in messages for part in message.parts if part.part_kind == "user-prompt"]
+        return [
+            str(part.content)
+            for message in messages
+            for part in message.parts
+            if part.part_kind == "user-prompt"
+        ]
 
     assert finish(hawser, work, ("Good?", "yes")) == seen == ["wording 7", "note 3", "note 6"]
     assert made == ["summary", "answer", "look"] * 2 + ["summary", "answer"]
@@ -243,12 +285,21 @@ def test_an_agent_has_the_capability(hawser: testing.Server) -> None:
         made.append("away")
         raise ModelHTTPError(503, "small")
 
-    agent = Agent(FunctionModel(away), capabilities=[ModelFallback(TestModel(custom_output_text="done")), HawserDurability()])
-    writer = Agent(TestModel(custom_output_text="a long poem"), name="writer", capabilities=[HawserDurability()])
+    agent = Agent(
+        FunctionModel(away),
+        capabilities=[ModelFallback(TestModel(custom_output_text="done")), HawserDurability()],
+    )
+    writer = Agent(
+        TestModel(custom_output_text="a long poem"),
+        name="writer",
+        capabilities=[HawserDurability()],
+    )
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> list[str]:
-        outputs = [result.output for result in await asyncio.gather(agent.run("One"), agent.run("Two"))]
+        outputs = [
+            result.output for result in await asyncio.gather(agent.run("One"), agent.run("Two"))
+        ]
         async with writer.run_stream("Write!") as stream:
             outputs.append("".join([text async for text in stream.stream_text(delta=True)]))
         return [*outputs, await run.ask("Good?")]

@@ -40,14 +40,24 @@ made: list[str] = []  # the calls of models, tools and hooks
 
 
 def said(messages: list[ModelMessage]) -> list[str]:
-    return [str(getattr(part, "content", part.part_kind)) for message in messages for part in message.parts]
+    return [
+        str(getattr(part, "content", part.part_kind))
+        for message in messages
+        for part in message.parts
+    ]
 
 
 def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
     """Call one tool after the other, and then repeat the conversation."""
     made.append("answer")
-    tools = [tool.name for tool in info.function_tools if tool.name not in made and tool.name != "load_capability"]
-    return ModelResponse([ToolCallPart(tools[0], {}, tools[0]) if tools else TextPart(" ".join(said(messages)))])
+    tools = [
+        tool.name
+        for tool in info.function_tools
+        if tool.name not in made and tool.name != "load_capability"
+    ]
+    return ModelResponse(
+        [ToolCallPart(tools[0], {}, tools[0]) if tools else TextPart(" ".join(said(messages)))]
+    )
 
 
 def counted(function: Callable[..., Any]) -> Callable[..., Any]:
@@ -122,7 +132,9 @@ def sign(ctx: RunContext[None], *, request_context: Any, response: ModelResponse
     return dataclasses.replace(response, parts=[*response.parts, TextPart(f"signed {len(made)}")])
 
 
-def reject(ctx: RunContext[None], *, request_context: Any, response: ModelResponse) -> ModelResponse:
+def reject(
+    ctx: RunContext[None], *, request_context: Any, response: ModelResponse
+) -> ModelResponse:
     if made.count("reject") == 1:
         raise ModelRetry("once more")
     return response
@@ -141,12 +153,16 @@ class Compacts(AbstractCapability[None]):
     async def compact_history(self, ctx: RunContext[None], request: Any) -> Any:
         made.append("compact")
         part = CompactionPart(f"{request.focus} {len(made)}")
-        return CompactionResult(messages=[ModelRequest([part]), *request.messages[-2:]], part=part, handler="test")
+        return CompactionResult(
+            messages=[ModelRequest([part]), *request.messages[-2:]], part=part, handler="test"
+        )
 
 
 @dataclasses.dataclass
 class Wraps(AbstractCapability[None]):
-    async def wrap_model_request(self, ctx: RunContext[None], *, request_context: Any, handler: Any) -> Any:
+    async def wrap_model_request(
+        self, ctx: RunContext[None], *, request_context: Any, handler: Any
+    ) -> Any:
         made.append("wrap")
         return sign(ctx, request_context=request_context, response=await handler(request_context))
 
@@ -170,18 +186,29 @@ CASES: dict[str, tuple[list[Any], list[Any]]] = {  # tools and capabilities
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_continued_run_calls_nothing_again_and_ends_the_same(hawser: testing.Server, case: str) -> None:
+def test_a_continued_run_calls_nothing_again_and_ends_the_same(
+    hawser: testing.Server, case: str
+) -> None:
     tools, capabilities = CASES[case]
     agent: Agent[None, str] = Agent(FunctionModel(answer), instructions="Be brief.", tools=tools)
     ends: list[Any] = []
 
     async def converse(first: Any) -> None:
         try:
-            result: Any = await agent.run("Go!", message_history=EARLIER, capabilities=[first, *capabilities])
+            result: Any = await agent.run(
+                "Go!", message_history=EARLIER, capabilities=[first, *capabilities]
+            )
         except RunCancelled as cancelled:
             ends.append(["cancelled", said(cancelled.all_messages())])
         else:
-            ends.append([result.output, said(result.all_messages()), said(result.new_messages()), result.usage])
+            ends.append(
+                [
+                    result.output,
+                    said(result.all_messages()),
+                    said(result.new_messages()),
+                    result.usage,
+                ]
+            )
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> Any:
@@ -189,7 +216,11 @@ def test_a_continued_run_calls_nothing_again_and_ends_the_same(hawser: testing.S
         return await run.step("last", lambda: "done"), await run.ask("Good?")
 
     made.clear()
-    asyncio.run(converse(Hooks(deferred_tool_calls=lambda _, requests: requests.build_results(approve_all=True))))
+    asyncio.run(
+        converse(
+            Hooks(deferred_tool_calls=lambda _, requests: requests.build_results(approve_all=True))
+        )
+    )
     expected = made.copy()
     made.clear()
     allow = [("The agent wants", "yes")] if pay in tools else []
@@ -211,7 +242,10 @@ def test_a_stream_is_live_and_is_recorded(hawser: testing.Server) -> None:
             raise ModelHTTPError(503, "small")
         yield "poem"
 
-    agent = Agent(FunctionModel(stream_function=write), capabilities=[Hooks(before_model_request=counted(prepare))])
+    agent = Agent(
+        FunctionModel(stream_function=write),
+        capabilities=[Hooks(before_model_request=counted(prepare))],
+    )
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> Any:
@@ -227,7 +261,9 @@ def test_a_stream_is_live_and_is_recorded(hawser: testing.Server) -> None:
     assert (len(streams), made) == (2, ["prepare"] * 2)
 
 
-def test_a_request_that_is_repeated_keeps_its_summary(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_request_that_is_repeated_keeps_its_summary(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Policy, "pause_after", lambda *_: 0)
 
     def away_once(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
@@ -243,7 +279,9 @@ def test_a_request_that_is_repeated_keeps_its_summary(hawser: testing.Server, mo
 
     @durable.workflow
     async def work(run: durable.AsyncRun) -> Any:
-        result = await agent.run("Go!", message_history=EARLIER, capabilities=[HawserDurability(run)])
+        result = await agent.run(
+            "Go!", message_history=EARLIER, capabilities=[HawserDurability(run)]
+        )
         return result.output, await run.ask("Good?")
 
     made.clear()

@@ -21,15 +21,29 @@ from pydantic_ai.capabilities import CombinedCapability
 import hawserdb.pydantic_ai
 from hawserdb.pydantic_ai import HawserDurability, changes, compat, durability, request
 
-[PIN] = [line for line in pathlib.Path(__file__).with_name("requirements.txt").read_text().split() if "pydantic-ai-slim" in line]
+[PIN] = [
+    line
+    for line in pathlib.Path(__file__).with_name("requirements.txt").read_text().split()
+    if "pydantic-ai-slim" in line
+]
 
 
 @pytest.mark.parametrize(
-    "part", ["RunContext._queue_pending", "models.Model._run_scope", "models.ModelRequestContext._usage_responses"]
+    "part",
+    [
+        "RunContext._queue_pending",
+        "models.Model._run_scope",
+        "models.ModelRequestContext._usage_responses",
+    ],
 )
-def test_a_release_without_a_method_is_refused_at_import(monkeypatch: pytest.MonkeyPatch, part: str) -> None:
+def test_a_release_without_a_method_is_refused_at_import(
+    monkeypatch: pytest.MonkeyPatch, part: str
+) -> None:
     monkeypatch.delattr(f"pydantic_ai.{part}")
-    with pytest.raises(ImportError, match=f"does not work with Pydantic AI .*{part.rpartition('.')[2]}.*pip install {PIN}$"):
+    with pytest.raises(
+        ImportError,
+        match=f"does not work with Pydantic AI .*{part.rpartition('.')[2]}.*pip install {PIN}$",
+    ):
         importlib.reload(hawserdb.pydantic_ai)
 
 

@@ -48,7 +48,10 @@ class Engine:
             except Exception as error:
                 output = error
         steps = self._hawser.agent(f"runs/{run}").load()["steps"]
-        units, failed = ([key for key, step in steps.items() if outcome in step] for outcome in ("result", "error"))
+        units, failed = (
+            [key for key, step in steps.items() if outcome in step]
+            for outcome in ("result", "error")
+        )
         assert units
         return EngineRun(run, output, units, failed=failed)
 
@@ -67,5 +70,9 @@ class TestSuite(DurableEngineSuite):
 
 
 def test_the_suite_is_whole() -> None:
-    assert len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14  # one test is neither a case nor a scenario
-    assert not HawserDurability.engine_spec.steps_identified_by_start_order  # otherwise the suite would skip that test
+    assert (
+        len(TestSuite.cases) + len(TestSuite.scenarios) + 1 == 14
+    )  # one test is neither a case nor a scenario
+    assert (
+        not HawserDurability.engine_spec.steps_identified_by_start_order
+    )  # otherwise the suite would skip that test

@@ -31,7 +31,9 @@ class Reader:
             mocks.bind(("127.0.0.1", 0))
             ports = {"8000": app.getsockname()[1], "8001": mocks.getsockname()[1]}
         text = re.sub(r"\b800[01]\b", lambda port: str(ports[port[0]]), text)
-        self.export, *self.commands = "".join(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)).splitlines()
+        self.export, *self.commands = "".join(
+            re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
+        ).splitlines()
         self.unused = set(self.commands)
         self.logs, self.processes = logs, {}
         self.env = {
@@ -47,12 +49,18 @@ class Reader:
     def shell(self, pattern, order=17):
         [command] = [command for command in self.commands if re.search(pattern, command)]
         self.unused.discard(command)
-        return ["bash", "-c", f"{self.export}; exec {command.replace('/refunds/17', f'/refunds/{order}')}"]
+        return [
+            "bash",
+            "-c",
+            f"{self.export}; exec {command.replace('/refunds/17', f'/refunds/{order}')}",
+        ]
 
     def start(self, pattern, ready, folder=EXAMPLE):
         log = self.logs / f"{len(self.processes)}.log"
         with log.open("w") as output:
-            process = subprocess.Popen(self.shell(pattern), cwd=folder, env=self.env, stdout=output, stderr=output)
+            process = subprocess.Popen(
+                self.shell(pattern), cwd=folder, env=self.env, stdout=output, stderr=output
+            )
         self.processes[process] = log, ready
         return process
 
@@ -62,12 +70,16 @@ class Reader:
     def wait(self, condition):
         deadline = time.monotonic() + 180
         while not condition():
-            assert all(process.poll() in (None, 0, -signal.SIGKILL) for process in self.processes), "a process has failed"
+            assert all(
+                process.poll() in (None, 0, -signal.SIGKILL) for process in self.processes
+            ), "a process has failed"
             assert time.monotonic() < deadline, "timed out"
             time.sleep(0.1)
 
     def curl(self, pattern, order=17):
-        output = subprocess.run(self.shell(pattern, order), env=self.env, stdout=subprocess.PIPE, check=True, timeout=60).stdout
+        output = subprocess.run(
+            self.shell(pattern, order), env=self.env, stdout=subprocess.PIPE, check=True, timeout=60
+        ).stdout
         return json.loads(output or "null")
 
     def status(self, order):
@@ -103,7 +115,9 @@ def reader(hawser, tmp_path):
         with contextlib.suppress(ProcessLookupError):
             process.kill()
         process.wait()
-        sys.stdout.writelines(line for line in log.read_text().splitlines(keepends=True) if '"GET ' not in line)
+        sys.stdout.writelines(
+            line for line in log.read_text().splitlines(keepends=True) if '"GET ' not in line
+        )
 
 
 def new_version(folder):
@@ -137,11 +151,19 @@ def test_refunds_are_paid_once_through_a_deploy_and_a_kill(reader, tmp_path):
     assert old.wait(120) == 0
     ledger = reader.ledger()
     assert ledger["payment_requests"] == ["refund-17"]
-    assert ["2099-01-01" in instructions for instructions in ledger["model_calls"]] == [False, False, True]
+    assert ["2099-01-01" in instructions for instructions in ledger["model_calls"]] == [
+        False,
+        False,
+        True,
+    ]
 
     # A crash during the payment: the request is repeated with the same key.
     reader.pay_without_response(18)
-    [owner] = [worker for worker in new if str(worker.pid) in re.findall(r"\d+", reader.status(18)["worker"])]
+    [owner] = [
+        worker
+        for worker in new
+        if str(worker.pid) in re.findall(r"\d+", reader.status(18)["worker"])
+    ]
     owner.kill()
     owner.wait()
     assert reader.finish(18) == "Paid 60, receipt 2."
@@ -152,6 +174,9 @@ def test_refunds_are_paid_once_through_a_deploy_and_a_kill(reader, tmp_path):
 
     ledger = reader.ledger()
     assert ledger["payment_requests"] == ["refund-17", "refund-18", "refund-18"]
-    assert ledger["payments"] == [{"order": 17, "amount": 60, "receipt": 1}, {"order": 18, "amount": 60, "receipt": 2}]
+    assert ledger["payments"] == [
+        {"order": 17, "amount": 60, "receipt": 1},
+        {"order": 18, "amount": 60, "receipt": 2},
+    ]
     assert len(ledger["model_calls"]) == 6
     assert not reader.unused

@@ -14,9 +14,13 @@ def test_programs_for_released_adapters_still_work():
     assert released.missing("python-frameworks.txt") == []
 
 
-@pytest.mark.parametrize("name", ["with_openai", "with_pydantic_ai", "with_a_hook", "with_langchain"])
+@pytest.mark.parametrize(
+    "name", ["with_openai", "with_pydantic_ai", "with_a_hook", "with_langchain"]
+)
 def test_runs_of_commit_bc06c10a_continue(hawser, name):
     """Runs of 0.1.0 ask only their own question and repeat no recorded call, although the adapters have more kinds of steps."""
-    hawser.agent(f"runs/{name}").save(json.loads(pathlib.Path(__file__).with_name("old_agents.json").read_text())[name])
+    hawser.agent(f"runs/{name}").save(
+        json.loads(pathlib.Path(__file__).with_name("old_agents.json").read_text())[name]
+    )
     assert finish(hawser, getattr(old_agents, name), ("Good?", "yes"), run=name) == ["done", "yes"]
     assert old_agents.made == []

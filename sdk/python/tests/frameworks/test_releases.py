@@ -41,7 +41,10 @@ def test_a_newer_compatible_release_works_with_one_warning(adapter, monkeypatch,
 
 def test_a_changed_key_of_langgraph_is_refused(monkeypatch):
     monkeypatch.setattr("langgraph._internal._constants.CONFIG_KEY_RESUMING", "other")
-    with pytest.raises(ImportError, match=r"the value of langgraph._internal._constants.CONFIG_KEY_RESUMING has changed"):
+    with pytest.raises(
+        ImportError,
+        match=r"the value of langgraph._internal._constants.CONFIG_KEY_RESUMING has changed",
+    ):
         import_again(langgraph)
 
 
@@ -50,18 +53,24 @@ def test_a_method_that_a_tracer_has_replaced_is_accepted(monkeypatch):
     import_again(langgraph)
 
 
-@pytest.mark.parametrize(("module", "adapter"), [("langgraph.caller", langgraph), ("pydantic_ai.release", pydantic_ai)])
+@pytest.mark.parametrize(
+    ("module", "adapter"), [("langgraph.caller", langgraph), ("pydantic_ai.release", pydantic_ai)]
+)
 def test_the_released_module_names_still_import(module, adapter):
     assert importlib.import_module("hawserdb." + module).RELEASE is adapter.RELEASE
 
 
 def test_changed_parameters_are_refused(monkeypatch):
     monkeypatch.setattr(BaseChatModel, "generate", lambda self, batches: None)
-    with pytest.raises(ImportError, match=r"the parameters of .*BaseChatModel.generate have changed"):
+    with pytest.raises(
+        ImportError, match=r"the parameters of .*BaseChatModel.generate have changed"
+    ):
         langchain.RELEASE.check(langchain.PARTS)
 
 
-@pytest.mark.parametrize(("installed", "warns"), [("1.7.9", False), ("1.10.0", True), ("2.0.0a1", True)])
+@pytest.mark.parametrize(
+    ("installed", "warns"), [("1.7.9", False), ("1.10.0", True), ("2.0.0a1", True)]
+)
 def test_a_newer_minor_release_causes_a_warning(monkeypatch, caplog, installed, warns):
     monkeypatch.setattr(importlib.metadata, "version", lambda _: installed)
     _release.Release("LangChain", "langchain", "1.7.0").check({})
@@ -73,5 +82,8 @@ def test_refuse_newer_accepts_only_tested_minor_releases(monkeypatch):
     monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.3.9")
     release.refuse_newer()
     monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.4.0a1")
-    with pytest.raises(ImportError, match=r"LangGraph 1.4.0a1: .* not tested. The tested range is langgraph>=1.2,<1.4; "):
+    with pytest.raises(
+        ImportError,
+        match=r"LangGraph 1.4.0a1: .* not tested. The tested range is langgraph>=1.2,<1.4; ",
+    ):
         release.refuse_newer()

@@ -55,7 +55,10 @@ async def chat(run):
     await reply(run, [], text)
     await run.receive()
 """
-BLOCKING = TASK.replace("async ", "").replace("await ", "") + 'reply = lambda run, _, text: agent(run).invoke({"messages": text})'
+BLOCKING = (
+    TASK.replace("async ", "").replace("await ", "")
+    + 'reply = lambda run, _, text: agent(run).invoke({"messages": text})'
+)
 SESSION = """
 from hawserdb.openai import HawserSession
 reply = lambda run, _, text: run_agent(run, agent, text, session=HawserSession("ada"), stream=True)
@@ -66,7 +69,8 @@ PROGRAMS = {
     **{f"chat-{name}": reply + LOOP for name, reply in AGENTS.items()},
     "task-blocking": LANGCHAIN + BLOCKING,
     "task-session": AGENTS["openai"] + SESSION + TASK,
-    "chat-example": "import mocks; mocks.refund = lambda order, key, pay=refund: pay(order)\n" + (EXAMPLE / "agent.py").read_text(),
+    "chat-example": "import mocks; mocks.refund = lambda order, key, pay=refund: pay(order)\n"
+    + (EXAMPLE / "agent.py").read_text(),
 }
 
 
@@ -75,11 +79,17 @@ def program(request, model, monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setitem(sys.modules, "mocks", model.mocks)
     exec(TOOL + PROGRAMS[request.param], names := {"__name__": "chats"})
-    message = {"text": "refund 17", "interrupt": False} if request.param == "chat-example" else "refund 17"
+    message = (
+        {"text": "refund 17", "interrupt": False}
+        if request.param == "chat-example"
+        else "refund 17"
+    )
     return names, message, request.param.startswith("chat")
 
 
-def test_replays_repeat_no_call_and_the_check_is_true_after_every_save(model, program, hawser, monkeypatch, tmp_path):
+def test_replays_repeat_no_call_and_the_check_is_true_after_every_save(
+    model, program, hawser, monkeypatch, tmp_path
+):
     names, message, has_turns = program
     chat, reply, respond, replies, calls = names["chat"], names["reply"], model.mocks.model, [], []
     names["reply"] = lambda *args: replies.append(None) or reply(*args)
@@ -102,16 +112,32 @@ def test_replays_repeat_no_call_and_the_check_is_true_after_every_save(model, pr
     methods, request = set(), hawser._transport.request
 
     def verdicts(*ids):
-        runs = {run: labels for run, labels in check.unfinished(hawser).items() if run in ids or not ids}
+        runs = {
+            run: labels for run, labels in check.unfinished(hawser).items() if run in ids or not ids
+        }
         with monkeypatch.context() as patch:
-            patch.setattr(hawser._transport, "request", lambda *args, **options: methods.add(args[0]) or request(*args, **options))
-            return {found.run: found[2:] for found in check.Checker(hawser, "chats", [chat]).check(runs)}
+            patch.setattr(
+                hawser._transport,
+                "request",
+                lambda *args, **options: methods.add(args[0]) or request(*args, **options),
+            )
+            return {
+                found.run: found[2:] for found in check.Checker(hawser, "chats", [chat]).check(runs)
+            }
 
     versions = [agent.version for agent in hawser.agents()]
     found = verdicts()
-    hidden = (check.UNCHECKED, "step 'turn 1' is unfinished, and the check cannot replay the records inside it")
-    assert (found["r"], found["asking"]) == ((check.CONTINUES, ""), hidden if has_turns else (check.CONTINUES, ""))
-    appending = {one for one in found.values() if one[0] == check.UNCHECKED and "session add_items" in one[1]}
+    hidden = (
+        check.UNCHECKED,
+        "step 'turn 1' is unfinished, and the check cannot replay the records inside it",
+    )
+    assert (found["r"], found["asking"]) == (
+        (check.CONTINUES, ""),
+        hidden if has_turns else (check.CONTINUES, ""),
+    )
+    appending = {
+        one for one in found.values() if one[0] == check.UNCHECKED and "session add_items" in one[1]
+    }
     assert set(found.values()) - appending == {found["r"], found["asking"]}
 
     names["reply"] = lambda run, history, text, *rest: reply(run, history, text.upper(), *rest)

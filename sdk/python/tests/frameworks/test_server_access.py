@@ -17,7 +17,12 @@ from test_server_records import MANY, run  # noqa: F401
 
 from hawserdb.langgraph.server import _records
 from hawserdb.langgraph.server._auth import Caller, Filter
-from hawserdb.langgraph.server._user import ChangedField, authenticated_user, stored_copy, user_for_graphs
+from hawserdb.langgraph.server._user import (
+    ChangedField,
+    authenticated_user,
+    stored_copy,
+    user_for_graphs,
+)
 from hawserdb.langgraph.server._user_store import UserStore
 from hawserdb.langgraph.server._wire import plain
 
@@ -32,14 +37,28 @@ class Firm:
 
 def stored_user():
     org = {"id": ObjectId("acme"), "key": KEY, "name": "Acme", "parent": None, "pool": object()}
-    fields = {"id": ObjectId("acme"), "org": org, "teams": [ObjectId("acme")], "firm": Firm(ObjectId("acme"), "Acme")}
+    fields = {
+        "id": ObjectId("acme"),
+        "org": org,
+        "teams": [ObjectId("acme")],
+        "firm": Firm(ObjectId("acme"), "Acme"),
+    }
     return plain(stored_copy(authenticated_user({"identity": "ada", **fields})))
 
 
 def test_a_nested_id_reaches_a_graph_as_its_text_or_as_an_error():
     user = user_for_graphs(stored_user())
-    assert (user.org["key"], user.org["name"], user.org["parent"], user.firm["name"]) == (str(KEY), "Acme", None, "Acme")
-    for field, value in {"org": user.org["id"], "teams": user.teams[0], "firm": user.firm["id"]}.items():
+    assert (user.org["key"], user.org["name"], user.org["parent"], user.firm["name"]) == (
+        str(KEY),
+        "Acme",
+        None,
+        "Acme",
+    )
+    for field, value in {
+        "org": user.org["id"],
+        "teams": user.teams[0],
+        "firm": user.firm["id"],
+    }.items():
         assert (str(value), f"{value}") == ("acme", "acme")
         for use in (bool, hash, lambda each: each == "acme", lambda each: each.binary):
             with pytest.raises(ChangedField, match=field):
@@ -60,7 +79,13 @@ def namespaces_after_a_put(handler):
 
 
 @pytest.mark.parametrize(
-    "read", [lambda user: user["id"], lambda user: user.org["id"], lambda user: user.teams[0], lambda user: user.firm.id]
+    "read",
+    [
+        lambda user: user["id"],
+        lambda user: user.org["id"],
+        lambda user: user.teams[0],
+        lambda user: user.firm.id,
+    ],
 )
 def test_a_general_handler_may_read_an_id_object_for_a_graph(read):
     async def filters(ctx, value):
@@ -95,7 +120,10 @@ FILTERS = [
 
 
 async def add_thread(records, name, metadata, *, is_from_0_4_0=False):
-    agent, thread = records.agent("threads", name), {"name": name, "metadata": metadata, "status": "idle"}
+    agent, thread = (
+        records.agent("threads", name),
+        {"name": name, "metadata": metadata, "status": "idle"},
+    )
     await records.save(agent, thread)
     if is_from_0_4_0:
         tags = ["listed:threads", "status:idle", *(["overflow"] if "key0" in metadata else [])]
@@ -107,11 +135,16 @@ def search(run, monkeypatch):  # noqa: F811
     """Returns the names of a search's results, and the number of records that it has read. A search may read four."""
     read, matches = [], _records.matches
     monkeypatch.setattr(_records, "MAX_SCAN", 4)
-    monkeypatch.setattr(_records, "matches", lambda record, *rest: read.append(record) or matches(record, *rest))
+    monkeypatch.setattr(
+        _records, "matches", lambda record, *rest: read.append(record) or matches(record, *rest)
+    )
 
     def search(rules, **options):
         async def scan(records):
-            return sorted(thread["name"] for thread in await records.scan("threads", Filter.of(rules), options))
+            return sorted(
+                thread["name"]
+                for thread in await records.scan("threads", Filter.of(rules), options)
+            )
 
         read.clear()
         return run(scan), len(read)
@@ -122,7 +155,9 @@ def search(run, monkeypatch):  # noqa: F811
 @pytest.mark.parametrize("others", [{}, MANY])
 @pytest.mark.parametrize("is_from_0_4_0", [False, True])
 @pytest.mark.parametrize(("anns", "bens", "rule"), FILTERS)
-def test_a_search_reads_no_thread_of_another_user(run, search, anns, bens, rule, is_from_0_4_0, others):  # noqa: F811
+def test_a_search_reads_no_thread_of_another_user(
+    run, search, anns, bens, rule, is_from_0_4_0, others  # noqa: F811
+):  # noqa: F811, RUF100
     async def fill(records):
         for name, value in {"ben": bens, **{f"ann{number}": anns for number in range(5)}}.items():
             await add_thread(records, name, {**others, "users": value}, is_from_0_4_0=is_from_0_4_0)
@@ -130,17 +165,25 @@ def test_a_search_reads_no_thread_of_another_user(run, search, anns, bens, rule,
     run(fill)
     assert search({"users": rule})[0] == ["ben"]
     assert search({"users": rule}) == search({"users": rule}, status="idle") == (["ben"], 1)
-    run(lambda records: add_thread(records, "late", {"users": bens}, is_from_0_4_0=True))  # during a rolling upgrade
+    run(
+        lambda records: add_thread(records, "late", {"users": bens}, is_from_0_4_0=True)
+    )  # during a rolling upgrade
     assert search({"users": rule}) == (["ben", "late"], 2)
 
 
 def test_long_lists_are_found_and_break_no_search(run, search):  # noqa: F811
     async def fill(records):
         for number in range(6):
-            await add_thread(records, str(number), {"firm": 7, "plan": "a", "users": [*range(100, 120), number]})
+            await add_thread(
+                records, str(number), {"firm": 7, "plan": "a", "users": [*range(100, 120), number]}
+            )
 
     run(fill)
     for _ in range(2):
-        assert search({"users": {"$contains": 3}, "firm": 7, "plan": "a"}, metadata={"plan": "a"}, status="idle")[0] == ["3"]
+        assert search(
+            {"users": {"$contains": 3}, "firm": 7, "plan": "a"},
+            metadata={"plan": "a"},
+            status="idle",
+        )[0] == ["3"]
         assert search({"users": {"$contains": 3}, "firm": 8})[0] == []
     assert search({"users": {"$contains": 3}, "firm": 8}) == ([], 0)

@@ -26,7 +26,9 @@ from hawserdb.langgraph.server._records import due_order
 
 @pytest.fixture(scope="module")
 def server(hawser, tmp_path_factory):
-    with Deployment(tmp_path_factory.mktemp("api"), hawser, http={"cors": {"allow_origins": ["*"]}}) as deployment:
+    with Deployment(
+        tmp_path_factory.mktemp("api"), hawser, http={"cors": {"allow_origins": ["*"]}}
+    ) as deployment:
         yield deployment.start("--ttl", "30", "--allow-origin", "https://chat.example")
 
 
@@ -49,8 +51,13 @@ def start_held(server, thread, graph="chat"):
 
 @pytest.mark.parametrize("text", ["hi", 'ü"\n😀' * 40_000], ids=["small", "large"])
 def test_a_stream_resumes_after_any_event(sdk, thread, text):
-    parts = list(sdk.runs.stream(thread, "chat", input=say(text), stream_mode=["values", "messages-tuple"]))
-    assert "".join(part.data[0]["content"] for part in parts if part.event == "messages") == f"re: {text}"
+    parts = list(
+        sdk.runs.stream(thread, "chat", input=say(text), stream_mode=["values", "messages-tuple"])
+    )
+    assert (
+        "".join(part.data[0]["content"] for part in parts if part.event == "messages")
+        == f"re: {text}"
+    )
     assert parts[-1].data == sdk.threads.get_state(thread)["values"]
     for i, part in enumerate(parts):
         rest = list(sdk.runs.join_stream(thread, parts[0].data["run_id"], last_event_id=part.id))
@@ -59,9 +66,15 @@ def test_a_stream_resumes_after_any_event(sdk, thread, text):
 
 def test_stream_modes(sdk):
     modes = ["updates", "events", "tasks", "checkpoints", "debug"]
-    parts = list(sdk.runs.stream(None, "nested", input=say("hi"), stream_mode=[*modes, "messages"], stream_subgraphs=True))
+    parts = list(
+        sdk.runs.stream(
+            None, "nested", input=say("hi"), stream_mode=[*modes, "messages"], stream_subgraphs=True
+        )
+    )
     assert {part.event.split("|")[0] for part in parts} >= {*modes, "messages/metadata"}
-    assert [part.data[0]["content"] for part in parts if part.event.startswith("messages/partial|inner")] == ["re: ", "re: hi"]
+    assert [
+        part.data[0]["content"] for part in parts if part.event.startswith("messages/partial|inner")
+    ] == ["re: ", "re: hi"]
 
 
 @pytest.mark.parametrize("graph", ["chat", "nested"])
@@ -71,24 +84,39 @@ def test_a_second_message(server, sdk, thread, strategy, earlier, graph):
     for text in earlier:
         sdk.runs.wait(thread, graph, input=say(text))
     hold, _ = start_held(server, thread, graph)
-    second = sdk.runs.create(thread, graph, input=say("next"), multitask_strategy=strategy)["run_id"]
+    second = sdk.runs.create(thread, graph, input=say("next"), multitask_strategy=strategy)[
+        "run_id"
+    ]
     if strategy == "enqueue":
         assert [run["status"] for run in sdk.runs.list(thread, limit=2)] == ["pending", "running"]
         hold.release()
     kept = {"enqueue": turns(hold.text), "interrupt": [hold.text], "rollback": []}[strategy]
     assert texts(sdk.runs.join(thread, second)) == [*turns(*earlier), *kept, *turns("next")]
     first = {"enqueue": ["success"], "interrupt": ["interrupted"], "rollback": []}[strategy]
-    assert [run["status"] for run in sdk.runs.list(thread)] == ["success", *first, *["success" for _ in earlier]]
+    assert [run["status"] for run in sdk.runs.list(thread)] == [
+        "success",
+        *first,
+        *["success" for _ in earlier],
+    ]
     assert (hold.text in str(sdk.threads.get_history(thread, limit=100))) == bool(kept)
 
 
 def at_once(server, thread, body):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        return sorted(pool.map(lambda _: server.http.post(f"/threads/{thread}/runs", json=body).status_code, range(8)))
+        return sorted(
+            pool.map(
+                lambda _: server.http.post(f"/threads/{thread}/runs", json=body).status_code,
+                range(8),
+            )
+        )
 
 
 def test_reject_admits_one_of_several_runs(server, sdk, thread):
-    body = {"assistant_id": "chat", "input": say(server.deployment.hold().text), "multitask_strategy": "reject"}
+    body = {
+        "assistant_id": "chat",
+        "input": say(server.deployment.hold().text),
+        "multitask_strategy": "reject",
+    }
     assert at_once(server, thread, body) == [200, *[409] * 7]
     [run] = sdk.runs.list(thread)
     with pytest.raises(ConflictError):
@@ -99,36 +127,72 @@ def test_reject_admits_one_of_several_runs(server, sdk, thread):
 
 def test_a_repeated_yes_is_refused(server, sdk, thread):
     [first] = sdk.runs.wait(thread, "approval", input=say("hi"))["__interrupt__"]
-    assert at_once(server, thread, {"assistant_id": "approval", "command": {"resume": "yes"}, "after_seconds": 3600})[:2] == [
+    assert at_once(
+        server,
+        thread,
+        {"assistant_id": "approval", "command": {"resume": "yes"}, "after_seconds": 3600},
+    )[:2] == [
         200,
         409,
     ]
     sdk.runs.cancel(thread, sdk.runs.list(thread)[0]["run_id"], wait=True)
     both = [{"interrupt_id": key, "response": "yes"} for key in (first["id"], "0" * 32)]
-    assert command(server, thread, "input.respond", responses=both, strict_resume=True).status_code == 409
-    command(server, thread, "input.respond", interrupt_id=first["id"], response="yes", strict_resume=True).raise_for_status()
-    assert [event["data"]["payload"] for event in subscribe(server, thread) if event["method"] == "input.requested"] == ["second?"]
-    assert command(server, thread, "input.respond", interrupt_id=first["id"], response="yes").status_code == 409
+    assert (
+        command(server, thread, "input.respond", responses=both, strict_resume=True).status_code
+        == 409
+    )
+    command(
+        server,
+        thread,
+        "input.respond",
+        interrupt_id=first["id"],
+        response="yes",
+        strict_resume=True,
+    ).raise_for_status()
+    assert [
+        event["data"]["payload"]
+        for event in subscribe(server, thread)
+        if event["method"] == "input.requested"
+    ] == ["second?"]
+    assert (
+        command(
+            server, thread, "input.respond", interrupt_id=first["id"], response="yes"
+        ).status_code
+        == 409
+    )
     assert sdk.runs.wait(thread, "approval", command={"resume": False})["answers"] == ["yes", False]
 
 
-@pytest.mark.parametrize("approval", [{}, {"command": {"update": {"tone": "dry"}}}, {"command": {"resume": "yes"}}])
+@pytest.mark.parametrize(
+    "approval", [{}, {"command": {"update": {"tone": "dry"}}}, {"command": {"resume": "yes"}}]
+)
 def test_a_repeated_approval_passes_one_breakpoint(server, sdk, thread, approval):
     stops = {"interrupt_before": ["reply", "send"]}
     hold = server.deployment.hold()
     sdk.runs.wait(thread, "chat", input=say(hold.text), **stops)
-    assert at_once(server, thread, {"assistant_id": "chat", **stops, **approval}) == [200, *[409] * 7]
+    assert at_once(server, thread, {"assistant_id": "chat", **stops, **approval}) == [
+        200,
+        *[409] * 7,
+    ]
     hold.release()
     until(lambda: sdk.threads.get(thread)["status"] == "interrupted")
     assert sdk.threads.get_state(thread)["next"] == ["send"]
 
 
-def test_an_overtaken_answer_for_a_checkpoint_does_not_pass_the_next_breakpoint(server, sdk, thread):
+def test_an_overtaken_answer_for_a_checkpoint_does_not_pass_the_next_breakpoint(
+    server, sdk, thread
+):
     stops, hold = {"interrupt_before": ["sign", "send"]}, server.deployment.hold()
     sdk.runs.wait(thread, "chat", input=say("hi"), **stops)
-    approval = {"command": {"resume": "yes"}, "checkpoint": sdk.threads.get_state(thread)["checkpoint"], **stops}
+    approval = {
+        "command": {"resume": "yes"},
+        "checkpoint": sdk.threads.get_state(thread)["checkpoint"],
+        **stops,
+    }
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        slow = pool.submit(sdk.runs.create, thread, "chat", metadata={"held_by": hold.text}, **approval)
+        slow = pool.submit(
+            sdk.runs.create, thread, "chat", metadata={"held_by": hold.text}, **approval
+        )
         try:
             hold.await_workers()
             sdk.runs.wait(thread, "chat", **approval)
@@ -142,7 +206,10 @@ def test_an_answer_for_another_graph_is_refused(sdk, thread):
     sdk.runs.wait(thread, "approval", input=say("hi"))
     with pytest.raises(ConflictError):
         sdk.runs.create(thread, "chat", command={"resume": "yes"})
-    assert [each["value"] for each in sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]] == ["second?"]
+    assert [
+        each["value"]
+        for each in sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]
+    ] == ["second?"]
 
 
 def test_an_update_at_an_unknown_checkpoint_gets_404(sdk, thread):
@@ -153,7 +220,9 @@ def test_an_update_at_an_unknown_checkpoint_gets_404(sdk, thread):
 
 def test_a_delayed_run_blocks_no_other_run(sdk, thread):
     sdk.runs.create(thread, "chat", input=say("late"), after_seconds=3600)
-    assert texts(sdk.runs.wait(thread, "chat", input=say("soon"), after_seconds=0.2)) == turns("soon")
+    assert texts(sdk.runs.wait(thread, "chat", input=say("soon"), after_seconds=0.2)) == turns(
+        "soon"
+    )
     sdk.runs.cancel_many(thread_id=thread, status="pending")
     until(lambda: sdk.threads.get(thread)["status"] == "idle")
 
@@ -170,15 +239,23 @@ def test_a_disconnect_cancels_a_queued_run(server, sdk, thread):
 
 def test_an_error_reaches_both_protocols(server, sdk, thread):
     *_, last = sdk.runs.stream(thread, "chat", input=say("fail"))
-    assert (last.event, last.data) == ("error", {"error": "ValueError", "message": "the model is broken"})
-    assert list(subscribe(server, thread))[-1]["data"] == {"event": "failed", "error": "the model is broken"}
+    assert (last.event, last.data) == (
+        "error",
+        {"error": "ValueError", "message": "the model is broken"},
+    )
+    assert list(subscribe(server, thread))[-1]["data"] == {
+        "event": "failed",
+        "error": "the model is broken",
+    }
     assert sdk.threads.get(thread)["status"] == "error"
 
 
 def test_a_subscription_starts_at_the_newest_run_or_after_since(server, thread):
     runs = []
     for text in "abcdef":
-        command(server, thread, "run.start", assistant_id="chat", input=say(text)).raise_for_status()
+        command(
+            server, thread, "run.start", assistant_id="chat", input=say(text)
+        ).raise_for_status()
         runs.append(list(subscribe(server, thread)))
     assert texts(runs[-1][-2]["data"]) == turns(*"abcdef")
     assert list(subscribe(server, thread)) == runs[-1]
@@ -188,10 +265,16 @@ def test_a_subscription_starts_at_the_newest_run_or_after_since(server, thread):
 
 def test_the_stream_of_a_thread(sdk, thread):
     sdk.runs.wait(thread, "chat", input=say("hi"))
-    parts = sdk.threads.join_stream(thread, last_event_id="-", stream_mode=["lifecycle", "state_update"])
+    parts = sdk.threads.join_stream(
+        thread, last_event_id="-", stream_mode=["lifecycle", "state_update"]
+    )
     start, state, end = next(parts), next(parts), next(parts)
     parts.close()
-    assert (start.data["attempt"], texts(state.data["values"]), end.data["status"]) == (1, turns("hi"), "run_done")
+    assert (start.data["attempt"], texts(state.data["values"]), end.data["status"]) == (
+        1,
+        turns("hi"),
+        "run_done",
+    )
 
 
 def test_lost_events_are_replaced_by_the_final_state(server, sdk, thread):
@@ -201,14 +284,18 @@ def test_lost_events_are_replaced_by_the_final_state(server, sdk, thread):
     with work.claim(ttl=30) as own:
         own.delete()
     work.undelete()
-    assert texts(list(sdk.runs.join_stream(thread, sdk.runs.list(thread)[1]["run_id"]))[-1].data) == turns("a")
+    assert texts(
+        list(sdk.runs.join_stream(thread, sdk.runs.list(thread)[1]["run_id"]))[-1].data
+    ) == turns("a")
 
 
 def test_fork_copy_and_prune(sdk, thread):
     sdk.runs.wait(thread, "chat", input=say("a"))
     checkpoint = sdk.threads.get_state(thread)["checkpoint"]
     sdk.runs.wait(thread, "chat", input=say("b"))
-    assert texts(sdk.runs.wait(thread, "chat", input=say("c"), checkpoint=checkpoint)) == turns(*"ac")
+    assert texts(sdk.runs.wait(thread, "chat", input=say("c"), checkpoint=checkpoint)) == turns(
+        *"ac"
+    )
     copy = sdk.threads.copy(thread)["thread_id"]
     assert sdk.threads.prune([thread], strategy="keep_latest") == {"pruned_count": 1}
     assert len(sdk.threads.get_history(thread)) == 1
@@ -219,7 +306,11 @@ def test_a_deleted_thread_leaves_nothing_and_its_id_is_free(server, sdk, thread)
     sdk.runs.wait(thread, "nested", input=say("x" * 20_000))
     start_held(server, thread, "nested")
     sdk.threads.delete(thread)
-    left = [each.name for each in server.deployment.hawser.agents() if thread in each.name and each.version]
+    left = [
+        each.name
+        for each in server.deployment.hawser.agents()
+        if thread in each.name and each.version
+    ]
     assert set(left) <= {f"server/due/threads/{thread}"}
     *_, last = sdk.runs.stream(thread, "nested", input=say("y" * 20_000), if_not_exists="create")
     assert texts(last.data) == turns("y" * 20_000)
@@ -227,7 +318,13 @@ def test_a_deleted_thread_leaves_nothing_and_its_id_is_free(server, sdk, thread)
 
 def test_a_thread_expires(server, sdk):
     thread = sdk.threads.create(ttl=0.001)["thread_id"]
-    until(lambda: not any(thread in each.name and each.version for each in server.deployment.hawser.agents()))
+    until(
+        lambda: (
+            not any(
+                thread in each.name and each.version for each in server.deployment.hawser.agents()
+            )
+        )
+    )
 
 
 def test_search(sdk):
@@ -237,7 +334,10 @@ def test_search(sdk):
     sdk.runs.wait(ids[0], "approval", input=say("hi"))
 
     def found(metadata=shared, **options):
-        return [ids.index(each["thread_id"]) for each in sdk.threads.search(metadata=metadata, **options)]
+        return [
+            ids.index(each["thread_id"])
+            for each in sdk.threads.search(metadata=metadata, **options)
+        ]
 
     assert found() == [0, 2, 1]
     assert found(sort_by="created_at", sort_order="asc", offset=1) == [1, 2]
@@ -260,10 +360,18 @@ def test_versions_of_an_assistant(sdk):
 
 
 def test_a_cron_starts_one_run_for_each_time(server, sdk, thread):
-    key = sdk.crons.create_for_thread(thread, "chat", schedule="7 3 29 2 *", input=say("tick"))["cron_id"]
-    cron, timer = (server.deployment.hawser.agent(f"server/{kind}/{key}") for kind in ("crons", "due/crons"))
+    key = sdk.crons.create_for_thread(thread, "chat", schedule="7 3 29 2 *", input=say("tick"))[
+        "cron_id"
+    ]
+    cron, timer = (
+        server.deployment.hawser.agent(f"server/{kind}/{key}") for kind in ("crons", "due/crons")
+    )
     future = timer.load()
-    for year in (2016, 2016, 2020):  # a process that dies after the admission leaves the same time in the record
+    for year in (
+        2016,
+        2016,
+        2020,
+    ):  # a process that dies after the admission leaves the same time in the record
         cron.save({**cron.load(), "next_run_date": f"{year}-02-29T03:07:00+00:00"})
         timer.save({"at": 1}, tags=["due"], order=due_order(1))
         until(lambda: timer.load() == future)
@@ -273,7 +381,10 @@ def test_a_cron_starts_one_run_for_each_time(server, sdk, thread):
 
 
 def test_deleting_a_thread_deletes_only_its_crons(sdk, thread):
-    other, metadata = sdk.threads.create()["thread_id"], {f"key{i}": "x" for i in range(13)}  # the max with tags
+    other, metadata = (
+        sdk.threads.create()["thread_id"],
+        {f"key{i}": "x" for i in range(13)},
+    )  # the max with tags
     for each in (thread, other):
         sdk.crons.create_for_thread(each, "chat", schedule="7 3 29 2 *", metadata=metadata)
     sdk.threads.delete(thread)
@@ -282,7 +393,10 @@ def test_deleting_a_thread_deletes_only_its_crons(sdk, thread):
 
 
 def test_remote_graph(sdk):
-    graph, config = RemoteGraph("approval", sync_client=sdk), {"configurable": {"thread_id": str(uuid.uuid4())}}
+    graph, config = (
+        RemoteGraph("approval", sync_client=sdk),
+        {"configurable": {"thread_id": str(uuid.uuid4())}},
+    )
     graph.invoke(say("hi"), config)
     assert graph.get_state(config).next == ("ask",)
     graph.invoke(Command(resume="a"), config)
@@ -302,7 +416,11 @@ def test_remote_graph(sdk):
         ("/runs", {}, "assistant_id"),
         ("/runs", [], "body"),
         ("/runs/crons", {"assistant_id": "chat", "schedule": "often"}, "often"),
-        ("/runs/crons", {"assistant_id": "chat", "schedule": "* * * * *", "timezone": "Mars"}, "timezone"),
+        (
+            "/runs/crons",
+            {"assistant_id": "chat", "schedule": "* * * * *", "timezone": "Mars"},
+            "timezone",
+        ),
         ("/threads", {"thread_id": "a/b"}, "thread_id"),
         ("/threads", {"metadata": {"a": json.loads("[" * 150 + "]" * 150)}}, "nested"),
         ("/threads/search", {"values": {"a": 1}}, "values"),
@@ -326,7 +444,10 @@ def test_an_unsupported_key_of_the_project_is_refused(tmp_path):
 
 def test_the_size_limit(server):
     body = b"{}".ljust(16 << 20)
-    assert [server.http.post("/threads", content=each).status_code for each in (body, body + b" ", iter([body, b" "]))] == [
+    assert [
+        server.http.post("/threads", content=each).status_code
+        for each in (body, body + b" ", iter([body, b" "]))
+    ] == [
         200,
         413,
         413,
@@ -349,7 +470,9 @@ def test_the_size_limit(server):
 def test_pages_of_other_sites_are_refused(server, headers, status):
     response = server.http.post("/threads", content="{}", headers=headers)
     assert response.status_code == status
-    assert response.headers.get("access-control-allow-origin") == (headers["Origin"] if response.is_success else None)
+    assert response.headers.get("access-control-allow-origin") == (
+        headers["Origin"] if response.is_success else None
+    )
 
 
 def test_only_loopback_is_served_without_auth(server):
@@ -360,10 +483,19 @@ def test_only_loopback_is_served_without_auth(server):
 
 def test_a_thread_of_the_saver_is_adopted_with_its_question(server, sdk):
     thread = str(uuid.uuid4())
-    builder = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask")
-    builder.compile(HawserSaver(server.deployment.hawser)).invoke(say("hi"), {"configurable": {"thread_id": thread}})
+    builder = (
+        StateGraph(MessagesState)
+        .add_node("ask", lambda _: interrupt("first?"))
+        .set_entry_point("ask")
+    )
+    builder.compile(HawserSaver(server.deployment.hawser)).invoke(
+        say("hi"), {"configurable": {"thread_id": thread}}
+    )
     assert sdk.threads.create(thread_id=thread, graph_id="approval")["status"] == "interrupted"
-    assert sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"] == "second?"
+    assert (
+        sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"]
+        == "second?"
+    )
 
 
 def test_sync_nodes_of_many_runs_execute_concurrently(sdk):
@@ -372,8 +504,12 @@ def test_sync_nodes_of_many_runs_execute_concurrently(sdk):
 
 
 def test_a_full_stream_fails_no_run(server, sdk, thread):
-    *_, gap, last = sdk.runs.stream(thread, "flood", input=say("a"), stream_mode=["custom", "values"])
-    assert re.search("streams no further events|continues without streaming", server.log.read_text())
+    *_, gap, last = sdk.runs.stream(
+        thread, "flood", input=say("a"), stream_mode=["custom", "values"]
+    )
+    assert re.search(
+        "streams no further events|continues without streaming", server.log.read_text()
+    )
     assert (gap.event, texts(last.data)) == ("gap", turns("a"))
     assert texts(sdk.runs.wait(thread, "chat", input=say("b"))) == turns("a", "b")
 
@@ -389,7 +525,9 @@ def test_a_sync_node_that_outlives_its_run_saves_nothing(server, sdk, thread):
     assert "too late" not in str([(each.checkpoint, each.pending_writes) for each in saved])
 
 
-def test_a_cancelled_node_cannot_write_to_the_store_while_its_worker_still_has_the_claims(server, sdk, thread):
+def test_a_cancelled_node_cannot_write_to_the_store_while_its_worker_still_has_the_claims(
+    server, sdk, thread
+):
     hold, run = start_held(server, thread, "memory")
     (pause := server.deployment.folder / f"pause-_end-{thread}").touch()
     sdk.runs.cancel(thread, run)

@@ -33,7 +33,10 @@ ROWS = {
         f"POST {T}/commands": {"id": 1, "method": "run.start", "params": RUN},
     },
     "threads.read": {
-        **{f"GET {T}{end}": {} for end in ("", "/stream", "/runs", "/state", "/state/{checkpoint_id}", "/history")},
+        **{
+            f"GET {T}{end}": {}
+            for end in ("", "/stream", "/runs", "/state", "/state/{checkpoint_id}", "/history")
+        },
         **{f"GET {R}{end}": {} for end in ("", "/join", "/stream")},
         **{f"POST {T}/{end}": {} for end in ("copy", "history", "state/checkpoint")},
         "GET /runs/{stateless_id}/stream": {},
@@ -47,10 +50,17 @@ ROWS = {
         f"POST {R}/cancel": {},
         "POST /runs/cancel?thread_id={thread_id}": {"status": "all"},
     },
-    "threads.delete": {f"DELETE {T}": {}, f"DELETE {R}": {}, "POST /threads/prune?thread_ids={thread_id}": {}},
+    "threads.delete": {
+        f"DELETE {T}": {},
+        f"DELETE {R}": {},
+        "POST /threads/prune?thread_ids={thread_id}": {},
+    },
     "assistants.create": {"POST /assistants": {"graph_id": "chat"}},
     "assistants.read": {
-        **{f"GET {A}{end}": {} for end in ("", "/graph", "/schemas", "/subgraphs", "/subgraphs/{namespace}")},
+        **{
+            f"GET {A}{end}": {}
+            for end in ("", "/graph", "/schemas", "/subgraphs", "/subgraphs/{namespace}")
+        },
         f"POST {A}/versions": {},
     },
     "assistants.search": {"POST /assistants/search": {}, "POST /assistants/count": {}},
@@ -67,7 +77,11 @@ ROWS = {
     "store.list_namespaces": {"POST /store/namespaces": {}},
     "store.delete": {"DELETE /store/items": ITEM},
 }
-CASES = {route: (permission, body) for permission, routes in ROWS.items() for route, body in routes.items()}
+CASES = {
+    route: (permission, body)
+    for permission, routes in ROWS.items()
+    for route, body in routes.items()
+}
 NOTHING = ([], 0, None, {"items": []}, {"namespaces": []}, {"pruned_count": 0})
 LIST_ROUTES = """
 from hawserdb.langgraph.server import create_app
@@ -107,9 +121,14 @@ def create_records(ada):
 
 
 def test_every_route_has_a_row(server):
-    expected = {route.partition("?")[0].replace("stateless_id", "run_id"): permission for route, (permission, _) in CASES.items()}
+    expected = {
+        route.partition("?")[0].replace("stateless_id", "run_id"): permission
+        for route, (permission, _) in CASES.items()
+    }
     assert {f"{row.method} {row.path}": row.permission for row in ROUTES} == expected
-    served = subprocess.check_output([sys.executable, "-c", LIST_ROUTES], cwd=server.deployment.folder, env=server.deployment.env)
+    served = subprocess.check_output(
+        [sys.executable, "-c", LIST_ROUTES], cwd=server.deployment.folder, env=server.deployment.env
+    )
     assert set(served.decode().splitlines()) == {"GET /ok", *expected}
 
 
@@ -120,11 +139,17 @@ def test_a_route_is_guarded(server, ada, shared_ids, route):
     (permission, body), (method, path) = CASES[route], route.format(**ids).split()
 
     def status(user):
-        with server.http.stream(method, path, json=body, headers={"Authorization": user}) as response:
+        with server.http.stream(
+            method, path, json=body, headers={"Authorization": user}
+        ) as response:
             return response.status_code
 
     def result(user):
-        return server.http.request(method, path, json=body, headers={"Authorization": user}).raise_for_status().json()
+        return (
+            server.http.request(method, path, json=body, headers={"Authorization": user})
+            .raise_for_status()
+            .json()
+        )
 
     assert status("") == 401
     assert not permission or status(f"deny:{permission}") == 403
@@ -132,7 +157,9 @@ def test_a_route_is_guarded(server, ada, shared_ids, route):
         assert result("bob") in NOTHING
         assert result("ada") not in NOTHING
     elif "{" in route:
-        assert status("bob") == (409 if "commands" in route else 404)  # run.start tries to create the thread
+        assert status("bob") == (
+            409 if "commands" in route else 404
+        )  # run.start tries to create the thread
     assert status("ada") in (200, 204)
 
 
@@ -142,20 +169,39 @@ def test_an_id_in_a_body_opens_no_record_of_another_user(server, ada, shared_ids
 
     ids, thread = shared_ids, shared_ids["thread_id"]
     assert post("/threads", thread_id=thread, if_exists="do_nothing").status_code == 409
-    assert post("/assistants", graph_id="chat", assistant_id=ids["assistant_id"], if_exists="do_nothing").status_code == 404
+    assert (
+        post(
+            "/assistants", graph_id="chat", assistant_id=ids["assistant_id"], if_exists="do_nothing"
+        ).status_code
+        == 404
+    )
     assert post("/runs", assistant_id=ids["assistant_id"]).status_code == 404
     assert post("/threads/search", ids=[thread]).json() == []
     config = {"configurable": {"thread_id": thread, "langgraph_auth_user": {"identity": "ada"}}}
-    values = post("/runs/wait", assistant_id="chat", input=say("mine"), config=config, checkpoint={"thread_id": thread}).json()
+    values = post(
+        "/runs/wait",
+        assistant_id="chat",
+        input=say("mine"),
+        config=config,
+        checkpoint={"thread_id": thread},
+    ).json()
     assert (values["user"], texts(values)) == ("eve", turns("mine"))
     assert texts(ada.threads.get(thread)["values"]) == turns("hi")
 
 
 def test_the_secrets_of_a_user_are_not_shown_or_kept(server, ada):
     thread, hawser = ada.threads.create()["thread_id"], server.deployment.hawser
-    parts = list(ada.runs.stream(thread, **RUN, stream_mode=["debug", "events", "checkpoints", "tasks", "messages-tuple"]))
-    stored = [hawser.agent(each.name).load(as_=bytes) for each in hawser.agents() if thread in each.name]
-    assert "the-secret" not in str([parts, stored, ada.threads.get_history(thread), ada.crons.create(**CRON)])
+    parts = list(
+        ada.runs.stream(
+            thread, **RUN, stream_mode=["debug", "events", "checkpoints", "tasks", "messages-tuple"]
+        )
+    )
+    stored = [
+        hawser.agent(each.name).load(as_=bytes) for each in hawser.agents() if thread in each.name
+    ]
+    assert "the-secret" not in str(
+        [parts, stored, ada.threads.get_history(thread), ada.crons.create(**CRON)]
+    )
 
 
 def test_the_routes_of_the_project_are_authenticated(server):
@@ -168,7 +214,9 @@ def test_a_background_subagent_of_deep_agents_runs_as_the_user(ada):
     thread = ada.threads.create()["thread_id"]
     [task] = ada.runs.wait(thread, "deep", input=say("start ropes"))["async_tasks"].values()
     assert ada.runs.join(task["thread_id"], task["run_id"])["user"] == "ada"
-    parts = list(ada.runs.stream(thread, "deep", input=say(f"check {task['task_id']}"), stream_mode="tools"))
+    parts = list(
+        ada.runs.stream(thread, "deep", input=say(f"check {task['task_id']}"), stream_mode="tools")
+    )
     assert [(part.data["event"], part.data["name"]) for part in parts[1:]] == [
         (f"on_tool_{end}", "check_async_task") for end in ("start", "end")
     ]
@@ -182,14 +230,23 @@ def test_an_unknown_method_needs_a_user(server):
 
 def test_the_secrets_of_a_config_are_not_kept(server, ada):
     thread, hawser = ada.threads.create()["thread_id"], server.deployment.hawser
-    ada.runs.wait(thread, **RUN, config={"configurable": {"__key": "the-secret", "tokens": {"mail": "the-secret"}, "tone": "dry"}})
+    ada.runs.wait(
+        thread,
+        **RUN,
+        config={
+            "configurable": {"__key": "the-secret", "tokens": {"mail": "the-secret"}, "tone": "dry"}
+        },
+    )
     record = hawser.agent(f"server/threads/{thread}")
     assert record.load()["config"]["configurable"] == {"tone": "dry"}
     assert "the-secret" not in str([record.load(version=each.number) for each in record.versions()])
 
 
 def test_a_reused_id_shows_nothing_of_its_other_owner(server, ada):
-    thread, carl = ada.threads.create()["thread_id"], server.deployment.client(server, Authorization="carl")
+    thread, carl = (
+        ada.threads.create()["thread_id"],
+        server.deployment.client(server, Authorization="carl"),
+    )
     large = server.deployment.hawser.agent(f"server/large/{thread}/values")
     ada.runs.wait(thread, "nested", input=say("earlier " * 3000))
     old_stream, old_head = ada.threads.join_stream(thread, last_event_id="-"), large.show().head
@@ -198,12 +255,16 @@ def test_a_reused_id_shows_nothing_of_its_other_owner(server, ada):
     assert not carl.threads.create(thread_id=thread)["values"]
     carl.runs.wait(thread, "nested", input=say("later " * 3000))
     with contextlib.closing(carl.threads.join_stream(thread, last_event_id="-")) as stream:
-        parts = list(itertools.takewhile(lambda part: part.data.get("status") != "run_done", stream))
+        parts = list(
+            itertools.takewhile(lambda part: part.data.get("status") != "run_done", stream)
+        )
     assert texts(parts[-1].data) == turns("later " * 3000)
     assert "earlier " not in str([parts, carl.threads.get_history(thread, limit=100)])
     assert len(carl.runs.list(thread)) == 1
     assert "later " not in str(list(old_stream))
-    with pytest.raises((NotFound, VersionGone)):  # a slow reader may still have an event that names this version
+    with pytest.raises(
+        (NotFound, VersionGone)
+    ):  # a slow reader may still have an event that names this version
         large.load(version=old_head, as_=bytes)
 
 
@@ -212,5 +273,7 @@ def test_a_filter_distinguishes_booleans_from_numbers(stored, other):
     metadata = {"one": stored, "many": [stored]}
     for value in (stored, other):
         assert Filter.of({"one": value}).allows({"metadata": metadata}) == (value is stored)
-        assert Filter.of({"many": {"$contains": [value]}}).allows({"metadata": metadata}) == (value is stored)
+        assert Filter.of({"many": {"$contains": [value]}}).allows({"metadata": metadata}) == (
+            value is stored
+        )
         assert contains(metadata, {"one": value}) == (value is stored)

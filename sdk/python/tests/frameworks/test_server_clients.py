@@ -56,10 +56,16 @@ def tracked(client, uncalled):
 
     def methods(prefix, owner):
         return {
-            name: track(prefix + name, method) for name, method in inspect.getmembers(owner, inspect.ismethod) if name[0] != "_"
+            name: track(prefix + name, method)
+            for name, method in inspect.getmembers(owner, inspect.ismethod)
+            if name[0] != "_"
         }
 
-    groups = {name: SimpleNamespace(**methods(f"{name}.", group)) for name, group in vars(client).items() if name != "http"}
+    groups = {
+        name: SimpleNamespace(**methods(f"{name}.", group))
+        for name, group in vars(client).items()
+        if name != "http"
+    }
     return SimpleNamespace(**groups, **methods("", client))
 
 
@@ -90,19 +96,31 @@ async def call_assistants(assistants):
 
 async def call_runs(runs, thread):
     assert texts(await runs.wait(thread, "chat", input=say("a"))) == turns("a")
-    assert texts((await read(await runs.stream(thread, "chat", input=say("b"))))[-1].data) == turns(*"ab")
+    assert texts((await read(await runs.stream(thread, "chat", input=say("b"))))[-1].data) == turns(
+        *"ab"
+    )
     run = (await runs.create(thread, "chat", input=say("c")))["run_id"]
     assert texts(await runs.join(thread, run)) == turns(*"abc")
     assert texts((await read(await runs.join_stream(thread, run)))[-1].data) == turns(*"abc")
     assert (await runs.get(thread, run))["status"] == "success"
     await runs.delete(thread, run)
-    delayed = {"thread_id": thread, "assistant_id": "chat", "input": say("d"), "after_seconds": 3600}
+    delayed = {
+        "thread_id": thread,
+        "assistant_id": "chat",
+        "input": say("d"),
+        "after_seconds": 3600,
+    }
     first, second = await runs.create_batch([delayed, delayed])
     await runs.cancel(thread, first["run_id"])
     await runs.join(thread, first["run_id"])
     await runs.cancel_many(thread_id=thread, run_ids=[second["run_id"]])
     await runs.join(thread, second["run_id"])
-    assert [each["status"] for each in await runs.list(thread)] == ["interrupted", "interrupted", "success", "success"]
+    assert [each["status"] for each in await runs.list(thread)] == [
+        "interrupted",
+        "interrupted",
+        "success",
+        "success",
+    ]
 
 
 async def call_threads(threads, thread):
@@ -111,7 +129,9 @@ async def call_threads(threads, thread):
     saved = await threads.update_state(thread, {"tone": "dry"})
     assert (await threads.get_state(thread))["values"]["tone"] == "dry"
     assert (await threads.get_history(thread))[0]["checkpoint"] == saved["checkpoint"]
-    assert texts((await read(await threads.join_stream(thread, last_event_id="-"), "values"))[-1].data) == ["a"]
+    assert texts(
+        (await read(await threads.join_stream(thread, last_event_id="-"), "values"))[-1].data
+    ) == ["a"]
     before, copy = await threads.count(), (await threads.copy(thread))["thread_id"]
     assert (await threads.search())[0]["thread_id"] == copy
     assert await threads.prune([copy]) == {"pruned_count": 1}
@@ -150,7 +170,11 @@ async def call_store(store):
 def test_every_method_of_the_client(server, kind):
     async def call_all():
         uncalled = set()
-        client = get_client(url=server.url, api_key=None, timeout=TIMEOUT) if kind == "async" else server.deployment.client(server)
+        client = (
+            get_client(url=server.url, api_key=None, timeout=TIMEOUT)
+            if kind == "async"
+            else server.deployment.client(server)
+        )
         client = tracked(client, uncalled)
         assert "threads.get" in uncalled
         thread = (await client.threads.create())["thread_id"]
@@ -173,11 +197,20 @@ def test_joining_with_a_mode_that_the_run_lacks(server, sdk, thread):
     hold = server.deployment.hold()
     run = sdk.runs.create(thread, "chat", input=say(hold.text), stream_mode="updates")["run_id"]
     for _ in ("open", "ended"):
-        with pytest.raises(UnprocessableEntityError, match="only the stream_mode updates; pass messages"):
+        with pytest.raises(
+            UnprocessableEntityError, match="only the stream_mode updates; pass messages"
+        ):
             list(sdk.runs.join_stream(thread, run, stream_mode="messages"))
         (server.deployment.folder / hold.text).unlink(missing_ok=True)
-        assert events(sdk.runs.join_stream(thread, run, stream_mode="updates")) == ["metadata", *["updates"] * 3]
-    assert events(sdk.runs.join_stream(thread, run, stream_mode=["updates", "custom"])) == ["metadata", "gap", *["updates"] * 3]
+        assert events(sdk.runs.join_stream(thread, run, stream_mode="updates")) == [
+            "metadata",
+            *["updates"] * 3,
+        ]
+    assert events(sdk.runs.join_stream(thread, run, stream_mode=["updates", "custom"])) == [
+        "metadata",
+        "gap",
+        *["updates"] * 3,
+    ]
 
 
 def test_lost_events_give_a_gap(server, sdk, thread):
@@ -188,26 +221,49 @@ def test_lost_events_give_a_gap(server, sdk, thread):
     work.undelete()
     _, lost = sdk.runs.join_stream(thread, first.data["run_id"], stream_mode="messages-tuple")
     assert (lost.event, lost.data) == ("gap", {"reason": "expired"})
-    assert list(sdk.runs.join_stream(thread, first.data["run_id"], stream_mode="messages-tuple", last_event_id=lost.id)) == []
+    assert (
+        list(
+            sdk.runs.join_stream(
+                thread, first.data["run_id"], stream_mode="messages-tuple", last_event_id=lost.id
+            )
+        )
+        == []
+    )
     sdk.runs.wait(thread, "chat", input=say("b"))
     parts = sdk.threads.join_stream(thread, last_event_id=first.id, stream_mode="lifecycle")
     assert events([next(parts), next(parts)]) == ["gap", "metadata"]
     parts.close()
-    for channels, expected in ((["lifecycle", "custom:hawser.gap"], "custom"), (["lifecycle", "custom"], "lifecycle")):
-        with server.http.stream("POST", f"/threads/{thread}/stream/events", json={"channels": channels, "since": 0}) as response:
-            assert next(line for line in response.iter_lines() if line.startswith("event:")) == f"event: {expected}"
+    for channels, expected in (
+        (["lifecycle", "custom:hawser.gap"], "custom"),
+        (["lifecycle", "custom"], "lifecycle"),
+    ):
+        with server.http.stream(
+            "POST", f"/threads/{thread}/stream/events", json={"channels": channels, "since": 0}
+        ) as response:
+            assert (
+                next(line for line in response.iter_lines() if line.startswith("event:"))
+                == f"event: {expected}"
+            )
 
 
 def test_a_lost_large_event_gives_a_gap(server, sdk, thread):
-    first, *parts = sdk.runs.stream(thread, "chat", input=say("x" * 20_000), stream_mode=["values", "updates"])
+    first, *parts = sdk.runs.stream(
+        thread, "chat", input=say("x" * 20_000), stream_mode=["values", "updates"]
+    )
     server.deployment.hawser.agent(f"server/large/{thread}/values").delete()
-    _, lost, *rest = sdk.runs.join_stream(thread, first.data["run_id"])  # the process may have cached the later states
+    _, lost, *rest = sdk.runs.join_stream(
+        thread, first.data["run_id"]
+    )  # the process may have cached the later states
     assert (parts[0].event, lost.event) == ("values", "gap")
-    assert [part for part in rest if part.event == "updates"] == [part for part in parts if part.event == "updates"]
+    assert [part for part in rest if part.event == "updates"] == [
+        part for part in parts if part.event == "updates"
+    ]
 
 
 def lifecycle(sdk, thread, graph, text, **options):
-    parts = sdk.runs.stream(thread, graph, input=say(text), **{"stream_mode": "lifecycle", **options})
+    parts = sdk.runs.stream(
+        thread, graph, input=say(text), **{"stream_mode": "lifecycle", **options}
+    )
     return [part for part in parts if part.event != "metadata"]
 
 
@@ -218,24 +274,40 @@ def test_the_lifecycle_of_subgraphs(sdk, thread):
         ("started", "call-1"),
         ("completed", "call-1"),
     ]
-    assert [part.data["event"] for part in lifecycle(sdk, thread, "edited", "hi")] == ["started", "interrupted"]
+    assert [part.data["event"] for part in lifecycle(sdk, thread, "edited", "hi")] == [
+        "started",
+        "interrupted",
+    ]
     _, failed, error = lifecycle(sdk, None, "delegating", "fail")
     assert (failed.data["event"], failed.data["error"]) == ("failed", error.data)
 
 
 def test_the_mode_lifecycle_changes_no_other_mode(sdk):
     parts = lifecycle(sdk, None, "nested", "hi", stream_mode=["lifecycle", "updates"])
-    assert sorted(part.event.partition("|")[0] for part in parts) == ["lifecycle", "lifecycle", "updates"]
+    assert sorted(part.event.partition("|")[0] for part in parts) == [
+        "lifecycle",
+        "lifecycle",
+        "updates",
+    ]
     with pytest.raises(UnprocessableEntityError, match="needs stream_subgraphs"):
         lifecycle(sdk, None, "nested", "hi", stream_mode=["lifecycle", "messages"])
 
 
 def test_a_remote_graph_raises_the_command_for_its_parent(sdk):
     with pytest.raises(ParentCommand) as raised:
-        RemoteGraph("handoff", sync_client=sdk).invoke(say("hi"), {"configurable": {"thread_id": str(uuid.uuid4())}})
+        RemoteGraph("handoff", sync_client=sdk).invoke(
+            say("hi"), {"configurable": {"thread_id": str(uuid.uuid4())}}
+        )
     [command] = raised.value.args
-    assert (command.graph, command.goto, texts(command.update)) == (Command.PARENT, "billing", ["one moment"])
-    assert sdk.runs.wait(None, "handoff", input=say("hi"), raise_error=False)["__error__"]["error"] == "ParentCommand"
+    assert (command.graph, command.goto, texts(command.update)) == (
+        Command.PARENT,
+        "billing",
+        ["one moment"],
+    )
+    assert (
+        sdk.runs.wait(None, "handoff", input=say("hi"), raise_error=False)["__error__"]["error"]
+        == "ParentCommand"
+    )
 
 
 def test_a_state_with_selected_keys(sdk, thread):
@@ -244,7 +316,9 @@ def test_a_state_with_selected_keys(sdk, thread):
         "next": [],
         "values": {"tone": "plain"},
     }
-    assert sdk.threads.get_history(thread, limit=1, select=["values.tone"]) == [{"values": {"tone": "plain"}}]
+    assert sdk.threads.get_history(thread, limit=1, select=["values.tone"]) == [
+        {"values": {"tone": "plain"}}
+    ]
 
 
 def test_a_cancelled_run_has_a_reason(sdk, thread):
@@ -263,12 +337,22 @@ def send_command(sdk, thread, method):
 # The options of the official clients that the reference lists as refused.
 REFUSED = {
     "webhook": lambda sdk, thread: sdk.runs.create(thread, "chat", webhook="/hook"),
-    "feedback_keys": lambda sdk, thread: list(sdk.runs.stream(thread, "chat", feedback_keys=["score"])),
-    "langsmith_tracer": lambda sdk, thread: sdk.runs.create(thread, "chat", langsmith_tracing={"project_name": "a"}),
-    "namespace": lambda sdk, thread: list(sdk.runs.stream(thread, "chat", params={"namespace": "inner"})),
-    "checkpoint_ns": lambda sdk, thread: sdk.runs.create(thread, "chat", checkpoint={"checkpoint_ns": "inner"}),
+    "feedback_keys": lambda sdk, thread: list(
+        sdk.runs.stream(thread, "chat", feedback_keys=["score"])
+    ),
+    "langsmith_tracer": lambda sdk, thread: sdk.runs.create(
+        thread, "chat", langsmith_tracing={"project_name": "a"}
+    ),
+    "namespace": lambda sdk, thread: list(
+        sdk.runs.stream(thread, "chat", params={"namespace": "inner"})
+    ),
+    "checkpoint_ns": lambda sdk, thread: sdk.runs.create(
+        thread, "chat", checkpoint={"checkpoint_ns": "inner"}
+    ),
     "on_completion": lambda sdk, thread: sdk.runs.create(thread, "chat", on_completion="delete"),
-    "on_disconnect": lambda sdk, _: sdk.runs.create_batch([{"assistant_id": "chat", "on_disconnect": "cancel"}]),
+    "on_disconnect": lambda sdk, _: sdk.runs.create_batch(
+        [{"assistant_id": "chat", "on_disconnect": "cancel"}]
+    ),
     "supersteps": lambda sdk, _: sdk.threads.create(supersteps=[{"updates": []}]),
     "extract": lambda sdk, _: sdk.threads.search(extract={"a": "values.tone"}),
     "values": lambda sdk, _: sdk.threads.count(values={"tone": "dry"}),
@@ -278,7 +362,13 @@ REFUSED = {
     "index": lambda sdk, _: sdk.store.put_item(["a"], "b", {}, index=["text"]),
     **{
         method: functools.partial(send_command, method=method)
-        for method in ("agent.getTree", "input.inject", "state.fork", "state.get", "state.listCheckpoints")
+        for method in (
+            "agent.getTree",
+            "input.inject",
+            "state.fork",
+            "state.get",
+            "state.listCheckpoints",
+        )
     },
 }
 
@@ -303,11 +393,21 @@ def test_every_value_of_select_sort_by_and_stream_mode(sdk, thread):
         (functools.partial(sdk.runs.list, thread), schema.RunSelectField, None),
     ]
     for search, fields, orders in searches:
-        names = [name for name in literals(fields) if (fields, name) != (schema.ThreadSelectField, "context")]
+        names = [
+            name
+            for name in literals(fields)
+            if (fields, name) != (schema.ThreadSelectField, "context")
+        ]
         assert set(search(select=names, limit=1)[0]) == set(names)
         assert all(search(sort_by=name, limit=1) for name in literals(orders))
     sdk.crons.delete(cron)
-    parts = sdk.runs.stream(None, "nested", input=say("hi"), stream_mode=literals(schema.StreamMode), stream_subgraphs=True)
+    parts = sdk.runs.stream(
+        None,
+        "nested",
+        input=say("hi"),
+        stream_mode=literals(schema.StreamMode),
+        stream_subgraphs=True,
+    )
     assert "error" not in events(parts)
 
 

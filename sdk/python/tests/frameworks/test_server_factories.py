@@ -12,7 +12,10 @@ from server_processes import Deployment
 
 CONFIG = {
     "name": "factories",
-    "graphs": {name: f"server_factories:{name}" for name in ("typed", "configured", "with_store", "by_thread", "search", "models")},
+    "graphs": {
+        name: f"server_factories:{name}"
+        for name in ("typed", "configured", "with_store", "by_thread", "search", "models")
+    },
     "auth": {"path": "server_factories:auth"},
     "http": {"app": "server_factories:app"},
     "store": {"index": {"embed": "./embedding.py:embed", "dims": 2}},
@@ -55,22 +58,46 @@ def test_a_factory_gets_a_typed_context(server, options, region):
 
 def test_a_factory_gets_the_context_in_its_config_and_only_the_run_stores_it(server):
     thread, hawser = server.sdk.threads.create()["thread_id"], server.deployment.hawser
-    context = {"model": SECRET, "thread_id": "other", "langgraph_auth_user_id": "eve", "__is_for_execution__": False}
-    assert seen(server, "configured", thread, context=context) == {"model": len(SECRET), "is_run": True, "user": "ada", "limit": 77}
-    names = [info.name for prefix in ("langgraph", "server/threads") for info in hawser.agents(f"{prefix}/{thread}")]
+    context = {
+        "model": SECRET,
+        "thread_id": "other",
+        "langgraph_auth_user_id": "eve",
+        "__is_for_execution__": False,
+    }
+    assert seen(server, "configured", thread, context=context) == {
+        "model": len(SECRET),
+        "is_run": True,
+        "user": "ada",
+        "limit": 77,
+    }
+    names = [
+        info.name
+        for prefix in ("langgraph", "server/threads")
+        for info in hawser.agents(f"{prefix}/{thread}")
+    ]
     assert len(names) == 3  # the graph, its subgraph, and the record
     for agent in map(hawser.agent, names):
-        stored = "".join(f"{agent.load(version=each.number, as_=bytes)} {each.labels}" for each in agent.versions())
+        stored = "".join(
+            f"{agent.load(version=each.number, as_=bytes)} {each.labels}"
+            for each in agent.versions()
+        )
         assert "configured" in stored  # the graph's id shows that texts are visible
         assert SECRET not in stored, agent.name
     assert seen(server, "configured", thread)["model"] == 0
 
 
 def test_the_context_replaces_only_the_configurable_of_the_assistant(server):
-    assistant = server.sdk.assistants.create("configured", config={"configurable": {"model": "a"}})["assistant_id"]
+    assistant = server.sdk.assistants.create("configured", config={"configurable": {"model": "a"}})[
+        "assistant_id"
+    ]
     assert seen(server, assistant)["model"] == 1
     assert seen(server, assistant, context={"model": "bb"})["model"] == 2
-    assert seen(server, assistant, context={"model": "bb"}, config={"configurable": {"model": "ccc"}})["model"] == 3
+    assert (
+        seen(server, assistant, context={"model": "bb"}, config={"configurable": {"model": "ccc"}})[
+            "model"
+        ]
+        == 3
+    )
 
 
 def test_get_store_in_a_factory_and_in_a_route(server):
@@ -98,4 +125,6 @@ def test_a_list_builds_one_graph_for_similar_threads(server):
     before = server.http.get("/calls").json()["by_thread"]
     listed = server.sdk.threads.search(ids=ids)
     assert server.http.get("/calls").json()["by_thread"] - before == 3
-    assert {thread["thread_id"]: thread for thread in listed} == {thread: server.sdk.threads.get(thread) for thread in ids}
+    assert {thread["thread_id"]: thread for thread in listed} == {
+        thread: server.sdk.threads.get(thread) for thread in ids
+    }

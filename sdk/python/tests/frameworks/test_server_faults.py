@@ -27,7 +27,9 @@ def front(hawser, tmp_path_factory):
 def workers(front):
     """Two live workers, by pid."""
     front.workers = [each for each in front.workers if each.poll() is None]
-    front.workers += [front.deployment.start("--grace", str(TIMEOUT)) for _ in range(2 - len(front.workers))]
+    front.workers += [
+        front.deployment.start("--grace", str(TIMEOUT)) for _ in range(2 - len(front.workers))
+    ]
     return {each.pid: each for each in front.workers}
 
 
@@ -43,7 +45,9 @@ def await_kill(workers):
 @pytest.mark.parametrize("point", ["_call_graph", "_load", "_begin", "token", "_end"])
 def test_a_run_continues_with_its_request_after_a_kill(front, workers, thread, point):
     (front.deployment.folder / f"kill-{point}").touch()
-    *_, last = front.sdk.runs.stream(thread, "chat", input=say("hi"), context={"tone": "dry"}, interrupt_before=["send"])
+    *_, last = front.sdk.runs.stream(
+        thread, "chat", input=say("hi"), context={"tone": "dry"}, interrupt_before=["send"]
+    )
     await_kill(workers)
     assert (texts(last.data), last.data["tone"]) == (turns("hi"), "dry")
     assert front.sdk.threads.get_state(thread)["next"] == ["send"]
@@ -58,12 +62,17 @@ def test_one_yes_answers_one_question(front, workers, thread, point):
     [question] = front.sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"]
     await_kill(workers)
     assert question["value"] == "second?"
-    assert front.sdk.runs.wait(thread, "approval", command={"resume": "no"})["answers"] == ["yes", "no"]
+    assert front.sdk.runs.wait(thread, "approval", command={"resume": "no"})["answers"] == [
+        "yes",
+        "no",
+    ]
 
 
 def test_a_paused_worker_writes_nothing(front, workers, thread):
     hold, hawser = front.deployment.hold(), front.deployment.hawser
-    command(front, thread, "run.start", assistant_id="chat", input=say(hold.text)).raise_for_status()
+    command(
+        front, thread, "run.start", assistant_id="chat", input=say(hold.text)
+    ).raise_for_status()
     events = subscribe(front, thread)
     partial = next(event["data"]["id"] for event in events if event["method"] == "messages")
     paused = workers[hold.await_workers()[0]]
@@ -78,7 +87,9 @@ def test_a_paused_worker_writes_nothing(front, workers, thread):
 
     def written():
         with work.follow_stream(after="now") as reader:
-            return reader.position, {each.name: each.head for each in hawser.agents() if thread in each.name}
+            return reader.position, {
+                each.name: each.head for each in hawser.agents() if thread in each.name
+            }
 
     before = written()
     paused.send_signal(signal.SIGCONT)
@@ -89,7 +100,9 @@ def test_a_paused_worker_writes_nothing(front, workers, thread):
 
 
 @pytest.mark.parametrize("graph", ["chat", "research"])
-def test_sigterm_finishes_the_step_of_the_root_graph_and_hands_over_the_run(front, workers, thread, graph):
+def test_sigterm_finishes_the_step_of_the_root_graph_and_hands_over_the_run(
+    front, workers, thread, graph
+):
     hold = front.deployment.hold()
     run = front.sdk.runs.create(thread, graph, input=say(hold.text))["run_id"]
     stopped = workers[hold.await_workers()[0]]
@@ -102,15 +115,25 @@ def test_sigterm_finishes_the_step_of_the_root_graph_and_hands_over_the_run(fron
     assert hold.await_workers() == [stopped.pid] != [values["pid"]]
 
 
-@pytest.mark.parametrize(("point", "is_root"), [("before-0", False), ("before-1", False), ("before-0", True), ("before-1", True)])
-def test_an_answer_after_an_edit_arrives_once_through_a_kill(front, workers, thread, point, is_root):
+@pytest.mark.parametrize(
+    ("point", "is_root"),
+    [("before-0", False), ("before-1", False), ("before-0", True), ("before-1", True)],
+)
+def test_an_answer_after_an_edit_arrives_once_through_a_kill(
+    front, workers, thread, point, is_root
+):
     front.sdk.runs.wait(thread, "edited", input=say("hi"))
     checkpoint = None if is_root else front.sdk.threads.get_state(thread)["tasks"][0]["checkpoint"]
     front.sdk.threads.update_state(thread, {"tone": "dry"}, checkpoint=checkpoint)
     (front.deployment.folder / f"kill-{point}").touch()
-    assert len(front.sdk.runs.wait(thread, "edited", command={"resume": "yes"})["__interrupt__"]) == 1
+    assert (
+        len(front.sdk.runs.wait(thread, "edited", command={"resume": "yes"})["__interrupt__"]) == 1
+    )
     await_kill(workers)
-    assert front.sdk.runs.wait(thread, "edited", command={"resume": "no"})["answers"] == ["yes", "no"]
+    assert front.sdk.runs.wait(thread, "edited", command={"resume": "no"})["answers"] == [
+        "yes",
+        "no",
+    ]
 
 
 def test_the_end_of_the_grace_period_reaches_no_node_and_is_no_crash(hawser, tmp_path):
@@ -122,7 +145,11 @@ def test_the_end_of_the_grace_period_reaches_no_node_and_is_no_crash(hawser, tmp
             hold.await_workers()
         server.terminate()
         assert server.wait(TIMEOUT) == 0
-        assert [file.name for start in ("caught", "cancelled", "done") for file in tmp_path.glob(f"{start}-*")] == []
+        assert [
+            file.name
+            for start in ("caught", "cancelled", "done")
+            for file in tmp_path.glob(f"{start}-*")
+        ] == []
         for run in runs:
             [entry] = deployment.hawser.agent(f"server/threads/{run['thread_id']}").load()["open"]
             assert entry["attempt"] in entry["excused"]
@@ -143,7 +170,10 @@ def test_a_node_can_call_its_server_during_a_shutdown(hawser, tmp_path):
 
 def test_queued_runs_keep_their_order_after_a_kill(front, workers, thread):
     hold = front.deployment.hold()
-    runs = [front.sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in (hold.text, "b", "c")]
+    runs = [
+        front.sdk.runs.create(thread, "nested", input=say(text))["run_id"]
+        for text in (hold.text, "b", "c")
+    ]
     workers[hold.await_workers()[0]].kill()
     hold.await_workers(2)
     hold.release()
@@ -159,7 +189,11 @@ def test_a_run_that_kills_its_workers_fails(front, workers, thread):
 
 def test_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
     with Deployment(tmp_path, hawser) as deployment:
-        sdk, healthy, poison = deployment.start("--no-worker").sdk, deployment.hold(), deployment.hold("poison")
+        sdk, healthy, poison = (
+            deployment.start("--no-worker").sdk,
+            deployment.hold(),
+            deployment.hold("poison"),
+        )
         runs = [sdk.runs.create(None, "chat", input=say(hold.text)) for hold in (healthy, poison)]
         for count in (1, 2):
             worker = deployment.start()
@@ -168,7 +202,12 @@ def test_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
             worker.kill()
             worker.wait()
         worker = deployment.start()
-        until(lambda: (tmp_path / "postponed").exists() or all(worker.pid in hold.await_workers() for hold in (healthy, poison)))
+        until(
+            lambda: (
+                (tmp_path / "postponed").exists()
+                or all(worker.pid in hold.await_workers() for hold in (healthy, poison))
+            )
+        )
         until(lambda: worker.pid in (*healthy.await_workers(), *poison.await_workers()))
         if worker.pid not in poison.await_workers():
             healthy.release()
@@ -178,7 +217,10 @@ def test_a_run_that_kills_its_workers_fails_no_other_run(hawser, tmp_path):
         deployment.start()
         for run in runs:
             sdk.runs.join(run["thread_id"], run["run_id"])
-        assert [sdk.runs.get(run["thread_id"], run["run_id"])["status"] for run in runs] == ["success", "error"]
+        assert [sdk.runs.get(run["thread_id"], run["run_id"])["status"] for run in runs] == [
+            "success",
+            "error",
+        ]
 
 
 def test_a_stream_survives_a_restart_on_the_default_folder(tmp_path):
@@ -223,7 +265,9 @@ def test_the_sync_node_of_a_paused_worker_writes_nothing(front, workers, thread,
     paused.send_signal(signal.SIGCONT)
     until(lambda: list(front.deployment.folder.glob(f"done-{hold.text}*")))
     assert written() == before
-    hawser.agent(f"server/large/{thread}/custom").save(b'"stale"', overwrite=True)  # a write that was already in flight
+    hawser.agent(f"server/large/{thread}/custom").save(
+        b'"stale"', overwrite=True
+    )  # a write that was already in flight
     assert list(front.sdk.runs.join_stream(thread, run)) == parts
 
 
@@ -235,7 +279,9 @@ def test_deploys_during_a_long_node_are_no_crashes(hawser, tmp_path):
         for count in (1, 2, 3):
             hold.await_workers(count)
             server.terminate()
-            until(lambda: (entry := record.load()["open"][0])["attempt"] in entry.get("excused", ()))
+            until(
+                lambda: (entry := record.load()["open"][0])["attempt"] in entry.get("excused", ())
+            )
             server.kill()
             server = deployment.start()
         hold.release()

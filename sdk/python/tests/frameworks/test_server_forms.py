@@ -63,10 +63,18 @@ def test_a_dataclass_receives_the_keys_that_it_accepts(schema):
 
 
 def test_a_factory_without_parameters_builds_a_graph_for_each_assistant_and_config():
-    backend = types.SimpleNamespace(project=types.SimpleNamespace(graphs={"agent": Factory(lambda: None)}))
+    backend = types.SimpleNamespace(
+        project=types.SimpleNamespace(graphs={"agent": Factory(lambda: None)})
+    )
 
     def key(**changes):
-        thread = {"thread_id": "1", "graph_id": "agent", "assistant_id": "a", "config": {}, "status": "idle"}
+        thread = {
+            "thread_id": "1",
+            "graph_id": "agent",
+            "assistant_id": "a",
+            "config": {},
+            "status": "idle",
+        }
         return asyncio.run(_graph_key(backend, {**thread, **changes}))
 
     assert key() == key(thread_id="2", status="interrupted")
@@ -74,20 +82,28 @@ def test_a_factory_without_parameters_builds_a_graph_for_each_assistant_and_conf
 
 
 def test_the_key_author_is_no_misspelling_of_auth(load):  # noqa: F811
-    assert load({}, author="Ada").notes == ["author in langgraph.json has no effect on Hawser's server"]
+    assert load({}, author="Ada").notes == [
+        "author in langgraph.json has no effect on Hawser's server"
+    ]
 
 
 def test_a_syntax_error_names_its_own_file(load):  # noqa: F811
     files = {"my_graph.py": "import my_tools", "my_tools/__init__.py": "\n\nWORD = ("}
-    with pytest.raises(Invalid, match=r": my_tools/__init__.py, line 3, raises SyntaxError: .*; correct the code$"):
+    with pytest.raises(
+        Invalid, match=r": my_tools/__init__.py, line 3, raises SyntaxError: .*; correct the code$"
+    ):
         load(files, ["my_graph.py"])
 
 
 def test_reload_waits_after_a_malformed_address(tmp_path):
-    (tmp_path / "agent.py").write_text("import os\nos.environ['HAWSER_URL'] = 'ftp://127.0.0.1'\ndef graph(): pass")
+    (tmp_path / "agent.py").write_text(
+        "import os\nos.environ['HAWSER_URL'] = 'ftp://127.0.0.1'\ndef graph(): pass"
+    )
     with Deployment(tmp_path, None, graphs={"agent": "./agent.py:graph"}) as deployment:
         process = deployment.spawn("--reload")
-        until(lambda: process.poll() is not None or "waiting for a change" in process.log.read_text())
+        until(
+            lambda: process.poll() is not None or "waiting for a change" in process.log.read_text()
+        )
         assert process.poll() is None, process.log.read_text()
         assert "ftp" in process.log.read_text()
         process.kill()

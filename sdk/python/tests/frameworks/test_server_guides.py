@@ -35,12 +35,16 @@ def test_the_example_survives_a_kill(hawser, tmp_path):
         deployment.env["API_KEYS"] = '{"key": "ada"}'
         first = deployment.start("--config", EXAMPLE / "langgraph.json")
         assert first.http.post("/threads").status_code == 401
-        parts = deployment.client(first, Authorization="Bearer key").runs.stream(None, "counter", input={"count": 0})
+        parts = deployment.client(first, Authorization="Bearer key").runs.stream(
+            None, "counter", input={"count": 0}
+        )
         run = next(parts).data
         next(part for part in parts if part.data["count"])
         parts.close()
         first.kill()
-        second = deployment.client(deployment.start("--config", EXAMPLE / "langgraph.json"), Authorization="Bearer key")
+        second = deployment.client(
+            deployment.start("--config", EXAMPLE / "langgraph.json"), Authorization="Bearer key"
+        )
         assert second.runs.join(run["thread_id"], run["run_id"]) == {"count": 20}
 
 
@@ -55,30 +59,59 @@ def test_the_programs_of_the_guides(hawser, tmp_path_factory):
         [thread] = old.sdk.threads.search()
         for _ in range(2):
             run_page("frameworks/langgraph-server-migration.md", old=old.url, new=new.url)
-        assert [(each["metadata"], each["status"]) for each in new.sdk.threads.search()] == [(thread["metadata"], "idle")]
-        assert texts(new.sdk.runs.wait(thread["thread_id"], "agent", input=say("again"))) == turns("Hello", "again")
+        assert [(each["metadata"], each["status"]) for each in new.sdk.threads.search()] == [
+            (thread["metadata"], "idle")
+        ]
+        assert texts(new.sdk.runs.wait(thread["thread_id"], "agent", input=say("again"))) == turns(
+            "Hello", "again"
+        )
 
 
 def test_a_copied_thread_keeps_its_history_and_its_question(hawser, tmp_path):
     thread, file = str(uuid.uuid4()), str(tmp_path / "old.sqlite")
     with SqliteSaver.from_conn_string(file) as saver:
-        graph = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask").compile(saver)
+        graph = (
+            StateGraph(MessagesState)
+            .add_node("ask", lambda _: interrupt("first?"))
+            .set_entry_point("ask")
+            .compile(saver)
+        )
         graph.invoke(say("hi"), config := {"configurable": {"thread_id": thread}})
-        ids = [state.config["configurable"]["checkpoint_id"] for state in graph.get_state_history(config)]
+        ids = [
+            state.config["configurable"]["checkpoint_id"]
+            for state in graph.get_state_history(config)
+        ]
     with Deployment(tmp_path, hawser) as deployment:
-        subprocess.run([sys.executable, "-m", "hawserdb.langgraph", "copy", file], env=deployment.env, check=True, timeout=120)
+        subprocess.run(
+            [sys.executable, "-m", "hawserdb.langgraph", "copy", file],
+            env=deployment.env,
+            check=True,
+            timeout=120,
+        )
         sdk = deployment.start().sdk
         assert sdk.threads.create(thread_id=thread, graph_id="approval")["status"] == "interrupted"
-        assert [state["checkpoint"]["checkpoint_id"] for state in sdk.threads.get_history(thread)] == ids
-        assert sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0]["value"] == "second?"
+        assert [
+            state["checkpoint"]["checkpoint_id"] for state in sdk.threads.get_history(thread)
+        ] == ids
+        assert (
+            sdk.runs.wait(thread, "approval", command={"resume": "yes"})["__interrupt__"][0][
+                "value"
+            ]
+            == "second?"
+        )
 
 
 def test_the_upgrade_copies_old_items_and_keeps_newer_ones(hawser, tmp_path):
-    [program] = [textwrap.dedent(block) for block in blocks("upgrade.md", "python") if "HawserStore" in block]
+    [program] = [
+        textwrap.dedent(block) for block in blocks("upgrade.md", "python") if "HawserStore" in block
+    ]
     with Deployment(tmp_path, hawser) as deployment:
         store = HawserStore(deployment.hawser)
         for key in ("city", "name"):
             store.put(("memories", "ada"), key, {"from": "0.4.0"})
         store.put(("ada", "memories", "ada"), "city", {"from": "0.5.0"})
         subprocess.run([sys.executable, "-c", program], env=deployment.env, check=True, timeout=120)
-        assert {item.key: item.value["from"] for item in store.search(("ada",))} == {"city": "0.5.0", "name": "0.4.0"}
+        assert {item.key: item.value["from"] for item in store.search(("ada",))} == {
+            "city": "0.5.0",
+            "name": "0.4.0",
+        }

@@ -39,15 +39,23 @@ def thread(server):
 
 
 def waiting(server, thread):
-    return server.deployment.hawser.call("GET", "waiting", query={"prefix": f"langgraph/{thread}"}).json()["waiting"]
+    return server.deployment.hawser.call(
+        "GET", "waiting", query={"prefix": f"langgraph/{thread}"}
+    ).json()["waiting"]
 
 
 @pytest.mark.parametrize("origin", ["run", "copy", "saver"])
 def test_the_console_lists_a_question_and_refuses_its_answer(server, origin):
     sdk, hawser, thread = server.sdk, server.deployment.hawser, str(uuid.uuid4())
     if origin == "saver":
-        builder = StateGraph(MessagesState).add_node("ask", lambda _: interrupt("first?")).set_entry_point("ask")
-        builder.compile(HawserSaver(hawser)).invoke(say("hi"), {"configurable": {"thread_id": thread}})
+        builder = (
+            StateGraph(MessagesState)
+            .add_node("ask", lambda _: interrupt("first?"))
+            .set_entry_point("ask")
+        )
+        builder.compile(HawserSaver(hawser)).invoke(
+            say("hi"), {"configurable": {"thread_id": thread}}
+        )
         sdk.threads.create(thread_id=thread, graph_id="approval")
     else:
         sdk.runs.wait(thread, "approval", input=say("hi"), if_not_exists="create")
@@ -57,38 +65,62 @@ def test_the_console_lists_a_question_and_refuses_its_answer(server, origin):
         [found] = waiting(server, thread)
         assert found["text"] == question
         with pytest.raises(HawserError, match="LangGraph server"):
-            hawser.call("POST", f"answers/{found['agent']}", body=json.dumps({"version": found["number"], "answer": "no"}).encode())
+            hawser.call(
+                "POST",
+                f"answers/{found['agent']}",
+                body=json.dumps({"version": found["number"], "answer": "no"}).encode(),
+            )
         values = sdk.runs.wait(thread, "approval", command={"resume": "yes"})
     assert (values["answers"], waiting(server, thread)) == (["yes", "yes"], [])
 
 
 def test_a_task_without_output_closes_its_question(server, thread):
     first, second = server.sdk.runs.wait(thread, "pair", input=say("hi"))["__interrupt__"]
-    assert server.sdk.runs.wait(thread, "pair", command={"resume": {first["id"]: "yes"}})["__interrupt__"] == [second]
+    assert server.sdk.runs.wait(thread, "pair", command={"resume": {first["id"]: "yes"}})[
+        "__interrupt__"
+    ] == [second]
     assert "__interrupt__" not in server.sdk.runs.wait(thread, "pair", command={"resume": "yes"})
 
 
 def test_a_malformed_message_leaves_its_thread_readable(server, thread):
     server.sdk.runs.wait(thread, "chat", input=say("a"))
-    assert server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}}).status_code == 422
-    assert list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))[-1].event == "error"
-    assert texts(server.sdk.threads.get(thread)["values"]) == texts(server.sdk.threads.get_state(thread)["values"]) == turns("a")
+    assert (
+        server.http.post(f"/threads/{thread}/state", json={"values": {"messages": [3]}}).status_code
+        == 422
+    )
+    assert (
+        list(server.sdk.runs.stream(thread, "chat", input={"messages": [{"text": "b"}]}))[-1].event
+        == "error"
+    )
+    assert (
+        texts(server.sdk.threads.get(thread)["values"])
+        == texts(server.sdk.threads.get_state(thread)["values"])
+        == turns("a")
+    )
     assert texts(server.sdk.runs.wait(thread, "chat", input=say("c"))) == turns("a", "c")
 
 
 def test_a_failing_factory_fails_no_search(server, thread):
     assert list(server.sdk.runs.stream(thread, "factory", input=say("a")))[-1].event == "error"
-    assert [(each["status"], each["values"]) for each in server.sdk.threads.search(ids=[thread])] == [("error", None)]
+    assert [
+        (each["status"], each["values"]) for each in server.sdk.threads.search(ids=[thread])
+    ] == [("error", None)]
 
 
 def test_an_answer_counts_although_its_node_has_failed(server, thread):
     server.sdk.runs.wait(thread, "approval", input=say("hi"))
     (server.deployment.folder / "fail-yes").touch()
-    assert list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))[-1].event == "error"
+    assert (
+        list(server.sdk.runs.stream(thread, "approval", command={"resume": "yes"}))[-1].event
+        == "error"
+    )
     with pytest.raises(ConflictError, match="without input"):
         server.sdk.runs.create(thread, "approval", command={"resume": "no"})
     assert server.sdk.runs.wait(thread, "approval")["__interrupt__"][0]["value"] == "second?"
-    assert server.sdk.runs.wait(thread, "approval", command={"resume": "later"})["answers"] == ["yes", "later"]
+    assert server.sdk.runs.wait(thread, "approval", command={"resume": "later"})["answers"] == [
+        "yes",
+        "later",
+    ]
 
 
 def test_outages_during_a_long_node_are_no_crashes(node, server, thread):
@@ -108,9 +140,14 @@ def test_outages_during_a_long_node_are_no_crashes(node, server, thread):
 def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
     sdk, hold, asking = server.sdk, server.deployment.hold(), str(uuid.uuid4())
     sdk.runs.wait(asking, "approval", input=say("hi"), if_not_exists="create")
-    runs = [sdk.runs.create(thread, "nested", input=say(text))["run_id"] for text in ("a", hold.text, "c")]
+    runs = [
+        sdk.runs.create(thread, "nested", input=say(text))["run_id"]
+        for text in ("a", hold.text, "c")
+    ]
     hold.await_workers()
-    cached = sdk.threads.create()["thread_id"]  # the process keeps its subgraph and the item in memory
+    cached = sdk.threads.create()[
+        "thread_id"
+    ]  # the process keeps its subgraph and the item in memory
     sdk.runs.wait(cached, "nested", input=say("a"))
     sdk.store.put_item(["restored"], "a", {})
     archive = node.backup()
@@ -118,7 +155,9 @@ def test_a_restore_continues_open_and_interrupted_runs(node, server, thread):
     hold.release()
     sdk.runs.wait(thread, "nested", input=say("after the backup"))
     node.restore(archive)
-    assert texts(list(sdk.runs.join_stream(thread, runs[-1]))[-1].data) == turns("a", hold.text, "c")
+    assert texts(list(sdk.runs.join_stream(thread, runs[-1]))[-1].data) == turns(
+        "a", hold.text, "c"
+    )
     assert texts(list(sdk.runs.join_stream(thread, runs[0]))[-1].data) == turns("a")
     assert texts(sdk.runs.wait(cached, "nested", input=say("b"))) == turns("a", "b")
     sdk.store.put_item(["restored"], "b", {})
@@ -133,7 +172,24 @@ def test_operators_see_failed_threads_and_the_backlog(node, tmp_path):
         server, hawser = deployment.start(), deployment.hawser
         thread = server.sdk.threads.create()["thread_id"]
         list(server.sdk.runs.stream(thread, "chat", input=say("fail")))
-        assert thread in node.cli("agent", "list", "server/threads", "--tag", "status:error", "--namespace", hawser.namespace)
+        assert thread in node.cli(
+            "agent",
+            "list",
+            "server/threads",
+            "--tag",
+            "status:error",
+            "--namespace",
+            hawser.namespace,
+        )
         server.sdk.runs.create(thread, "chat", input=say(deployment.hold().text))
         server.kill()
-        until(lambda: [each["prefix"] for each in hawser.call("GET", "queues").json()["queues"] if each["due"]] == ["server/work"])
+        until(
+            lambda: (
+                [
+                    each["prefix"]
+                    for each in hawser.call("GET", "queues").json()["queues"]
+                    if each["due"]
+                ]
+                == ["server/work"]
+            )
+        )

@@ -37,26 +37,45 @@ def load(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("folder", "dependency"), [("src/my_app", "."), ("my_app", "."), ("my_app", "./my_app"), ("libs/my_app", "./libs/my_app")]
+    ("folder", "dependency"),
+    [
+        ("src/my_app", "."),
+        ("my_app", "."),
+        ("my_app", "./my_app"),
+        ("libs/my_app", "./libs/my_app"),
+    ],
 )
 @pytest.mark.parametrize("module", ["graph", "my_app"])
 def test_a_package_has_its_ordinary_name(load, folder, dependency, module):
     path, text = f"{folder}/{module}.py", f"from . import tools\nimport my_app.tools\n{GRAPH}"
-    project = load({f"{folder}/__init__.py": "", f"{folder}/tools.py": "", path: text}, [path], dependencies=[dependency, "httpx"])
+    project = load(
+        {f"{folder}/__init__.py": "", f"{folder}/tools.py": "", path: text},
+        [path],
+        dependencies=[dependency, "httpx"],
+    )
     assert project.graphs[path].function() == f"my_app.{module}"
 
 
 @pytest.mark.parametrize(
     ("paths", "dependencies"),
-    [(["my_a/my_graph.py", "my_b/my_graph.py"], ["./my_a", "./my_b"]), (["v1.0/my_a.py", "my_other folder/my-b.py"], ["."])],
+    [
+        (["my_a/my_graph.py", "my_b/my_graph.py"], ["./my_a", "./my_b"]),
+        (["v1.0/my_a.py", "my_other folder/my-b.py"], ["."]),
+    ],
 )
 def test_files_outside_of_packages(load, paths, dependencies):
-    project = load({path: f"def graph(): return {path!r}" for path in paths}, paths, dependencies=dependencies)
+    project = load(
+        {path: f"def graph(): return {path!r}" for path in paths}, paths, dependencies=dependencies
+    )
     assert [graph.function() for graph in project.graphs.values()] == paths
 
 
 def test_the_environment_file_of_a_windows_editor(load):
-    load({".env": '\ufeffMY_A=ü\r\n# a comment\r\nexport MY_B="b c"  # another\r\n'}, env=".env", python_version="3.12")
+    load(
+        {".env": '\ufeffMY_A=ü\r\n# a comment\r\nexport MY_B="b c"  # another\r\n'},
+        env=".env",
+        python_version="3.12",
+    )
     assert (os.environ["MY_A"], os.environ["MY_B"]) == ("ü", "b c")
 
 
@@ -76,7 +95,11 @@ def test_an_error_names_its_cause(load, files, message):
 
 def test_an_untested_minor_release_of_langgraph_is_refused(monkeypatch):
     version = importlib.metadata.version
-    monkeypatch.setattr(importlib.metadata, "version", lambda name: "1.4.0" if name == "langgraph" else version(name))
+    monkeypatch.setattr(
+        importlib.metadata,
+        "version",
+        lambda name: "1.4.0" if name == "langgraph" else version(name),
+    )
     assert CLEAR_ERROR.fullmatch(error := error_of_import(monkeypatch, "langgraph.server"))
     assert "langgraph>=1.2.25,<1.4" in error
 
@@ -96,7 +119,13 @@ def test_an_encryption_key_is_refused(load):
 @pytest.mark.parametrize("handler", ["", "@auth.on.store\nasync def allow(ctx, value): pass"])
 def test_notes_name_variables_without_effect_and_missing_handlers(load, caplog, handler):
     code = f"from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): return 'ada'\n{handler}"
-    log_notes(load({"my_auth.py": code}, env={"DATABASE_URI": "the-secret"}, auth={"path": "./my_auth.py:auth"}))
+    log_notes(
+        load(
+            {"my_auth.py": code},
+            env={"DATABASE_URI": "the-secret"},
+            auth={"path": "./my_auth.py:auth"},
+        )
+    )
     assert "DATABASE_URI has no effect" in caplog.text
     assert "the-secret" not in caplog.text
     assert ("all users share all threads" in caplog.text) == (not handler)

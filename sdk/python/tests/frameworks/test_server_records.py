@@ -46,7 +46,10 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
         if origin == "known key":
             await records.learn(Filter.of({"owner": "ann"}))
         for number, owner in enumerate(["ann"] * 5 + ["ben"]):
-            agent, thread = records.agent("threads", str(number)), {"metadata": {**MANY, "owner": owner}, "status": "idle"}
+            agent, thread = (
+                records.agent("threads", str(number)),
+                {"metadata": {**MANY, "owner": owner}, "status": "idle"},
+            )
             await records.save(agent, thread)
             if origin == "0.4.0":
                 await agent.save(thread, tags=["listed:threads", "status:idle", "overflow"])
@@ -56,7 +59,10 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
         read, matches = [], _records.matches
 
         async def scan(records):
-            return [thread["metadata"]["owner"] for thread in await records.scan("threads", allowed, options)]
+            return [
+                thread["metadata"]["owner"]
+                for thread in await records.scan("threads", allowed, options)
+            ]
 
         def observe(record, *rest):
             read.append(record["metadata"]["owner"])
@@ -69,11 +75,20 @@ def test_the_metadata_of_one_user_does_not_enter_the_search_of_another(run, monk
     run(fill)
     ben = Filter.of({"owner": "ben"})
     found, read = search(ben)
-    assert (found, len(read)) == (["ben"], 1 if origin == "known key" else 6)  # this search renews the outdated tags
-    assert search(ben) == search(ben, metadata={"key19": "text"}, status="idle") == (["ben"], ["ben"])
+    assert (found, len(read)) == (
+        ["ben"],
+        1 if origin == "known key" else 6,
+    )  # this search renews the outdated tags
+    assert (
+        search(ben) == search(ben, metadata={"key19": "text"}, status="idle") == (["ben"], ["ben"])
+    )
     assert search(ben, metadata={"key19": "other"})[0] == []
     monkeypatch.setattr(_records, "MAX_SCAN", 6)
-    assert len(search(ANY, metadata={"key19": "text"})[0]) == len(search(Filter.of({"key18": "text"}))[0]) == 6
+    assert (
+        len(search(ANY, metadata={"key19": "text"})[0])
+        == len(search(Filter.of({"key18": "text"}))[0])
+        == 6
+    )
 
 
 def test_a_start_with_other_graphs_warns(run, caplog):
@@ -87,7 +102,10 @@ def test_a_start_with_other_graphs_warns(run, caplog):
 
 
 def test_times_come_from_the_clock_of_the_cluster(tmp_path):
-    with contextlib.closing(Node(tmp_path / "node")) as node, Deployment(tmp_path, node) as deployment:
+    with (
+        contextlib.closing(Node(tmp_path / "node")) as node,
+        Deployment(tmp_path, node) as deployment,
+    ):
         start = node.advance(5 * YEAR)
         sdk = deployment.start("--no-worker").sdk
         thread = sdk.threads.create(ttl=60)
@@ -101,8 +119,14 @@ def test_times_come_from_the_clock_of_the_cluster(tmp_path):
             sdk.store.get_item(["notes"], "a")["created_at"],
         ]
         times = [datetime.datetime.fromisoformat(text).timestamp() for text in texts]
-        times.append(deployment.hawser.agent(f"server/threads/{thread['thread_id']}").load()["open"][0]["not_before"])
-        times.append(deployment.hawser.agent(f"server/due/threads/{thread['thread_id']}").load()["at"])
+        times.append(
+            deployment.hawser.agent(f"server/threads/{thread['thread_id']}").load()["open"][0][
+                "not_before"
+            ]
+        )
+        times.append(
+            deployment.hawser.agent(f"server/due/threads/{thread['thread_id']}").load()["at"]
+        )
         assert [round((each - start) / YEAR) for each in times] == [0] * len(times)
         node.advance(2 * 3600)
         assert sdk.store.get_item(["notes"], "a") is None

@@ -37,16 +37,25 @@ def old(request, tmp_path_factory):
     answers = json.loads((folder / "answers.json").read_text())
     with Deployment(folder, None, **CONFIG) as deployment:
         deployment.callback(stop_node, folder)
-        server = deployment.start("--ttl", "60")  # a busy machine must not cause a takeover, which would repeat a call
+        server = deployment.start(
+            "--ttl", "60"
+        )  # a busy machine must not cause a takeover, which would repeat a call
         ada, bob = (deployment.client(server, authorization=name) for name in ("ada", "bob"))
-        reads = {path: server.http.get(path, headers={"authorization": "ada"}).json() for path in answers["responses"]}
+        reads = {
+            path: server.http.get(path, headers={"authorization": "ada"}).json()
+            for path in answers["responses"]
+        }
         yield Recording(folder, answers["ids"], answers["responses"], reads, ada, bob)
 
 
 def without_new_keys(now, recorded):
     """Return a response without the keys that the recorded response lacks."""
     if isinstance(now, dict) and isinstance(recorded, dict):
-        return {key: without_new_keys(value, recorded[key]) for key, value in now.items() if key in recorded}
+        return {
+            key: without_new_keys(value, recorded[key])
+            for key, value in now.items()
+            if key in recorded
+        }
     if isinstance(now, list) and isinstance(recorded, list) and len(now) == len(recorded):
         return [without_new_keys(*pair) for pair in zip(now, recorded, strict=True)]
     return now
@@ -58,8 +67,20 @@ def test_reads_return_what_the_release_returned(old):
 
 
 def test_searches_find_only_the_threads_of_their_user(old):
-    names = ("finished", "failed", "question", "nested question", "breakpoint", "memory", "notes", "busy", "cron thread")
-    assert {each["thread_id"] for each in old.ada.threads.search(limit=100)} == {old.ids[name] for name in names}
+    names = (
+        "finished",
+        "failed",
+        "question",
+        "nested question",
+        "breakpoint",
+        "memory",
+        "notes",
+        "busy",
+        "cron thread",
+    )
+    assert {each["thread_id"] for each in old.ada.threads.search(limit=100)} == {
+        old.ids[name] for name in names
+    }
     assert [each["thread_id"] for each in old.bob.threads.search()] == [old.ids["other user"]]
     for user, name in ((old.bob, "finished"), (old.ada, "deleted")):
         with pytest.raises(NotFoundError):
@@ -67,18 +88,27 @@ def test_searches_find_only_the_threads_of_their_user(old):
 
 
 def test_an_open_run_continues_at_its_node_and_the_queued_run_follows(old):
-    assert texts(old.ada.runs.join(old.ids["busy"], old.ids["queued run"])) == turns("held", "queued")
+    assert texts(old.ada.runs.join(old.ids["busy"], old.ids["queued run"])) == turns(
+        "held", "queued"
+    )
     assert old.ada.runs.get(old.ids["busy"], old.ids["open run"])["status"] == "success"
     made = [call for call in calls(old.folder) if call.endswith(("held", "queued"))]
     assert made == ["research held", "reply held", "reply held", "research queued", "reply queued"]
 
 
 @pytest.mark.parametrize(
-    ("name", "graph", "order"), [("question", "approval", "a book"), ("nested question", "nested_approval", "a lamp")]
+    ("name", "graph", "order"),
+    [("question", "approval", "a book"), ("nested question", "nested_approval", "a lamp")],
 )
 def test_a_question_takes_its_answer(old, name, graph, order):
-    assert texts(old.ada.runs.wait(old.ids[name], graph, command={"resume": "yes"})) == [order, "paid: yes"]
-    assert [call for call in calls(old.folder) if order in call] == [f"research {order}", f"pay {order} yes"]
+    assert texts(old.ada.runs.wait(old.ids[name], graph, command={"resume": "yes"})) == [
+        order,
+        "paid: yes",
+    ]
+    assert [call for call in calls(old.folder) if order in call] == [
+        f"research {order}",
+        f"pay {order} yes",
+    ]
 
 
 def test_a_breakpoint_takes_its_approval(old):
@@ -86,16 +116,31 @@ def test_a_breakpoint_takes_its_approval(old):
 
 
 def test_threads_take_the_next_message(old):
-    assert texts(old.ada.runs.wait(old.ids["finished"], old.ids["assistant"], input=say("three"))) == turns("one", "two", "three")
-    assert texts(old.ada.runs.wait(old.ids["failed"], "chat", input=say("again"))) == ["fail", *turns("again")]
+    assert texts(
+        old.ada.runs.wait(old.ids["finished"], old.ids["assistant"], input=say("three"))
+    ) == turns("one", "two", "three")
+    assert texts(old.ada.runs.wait(old.ids["failed"], "chat", input=say("again"))) == [
+        "fail",
+        *turns("again"),
+    ]
 
 
 def test_a_graph_finds_the_memories_of_its_user(old):
-    assert texts(old.bob.runs.wait(old.ids["other user"], "memory", input=say("milk")))[-1] == "coffee, milk"
+    assert (
+        texts(old.bob.runs.wait(old.ids["other user"], "memory", input=say("milk")))[-1]
+        == "coffee, milk"
+    )
 
 
 def test_a_cron_runs_as_its_user(old):
-    until(lambda: "cron, tea" in texts(old.ada.threads.get_state(old.ids["cron thread"])["values"] or {"messages": []}))
+    until(
+        lambda: (
+            "cron, tea"
+            in texts(
+                old.ada.threads.get_state(old.ids["cron thread"])["values"] or {"messages": []}
+            )
+        )
+    )
 
 
 def test_an_operator_reads_the_items_without_a_prefix(old):

@@ -57,7 +57,9 @@ def thread(sdk):
 
 
 def found(sdk, **query):
-    return [each["thread_id"] for each in sdk.threads.search(**query, select=["thread_id"], limit=100)]
+    return [
+        each["thread_id"] for each in sdk.threads.search(**query, select=["thread_id"], limit=100)
+    ]
 
 
 def names(db, key):
@@ -78,7 +80,9 @@ def save_silently(db, name, state):
 
 
 @pytest.mark.parametrize("tool", ["rollback", "0.4.0"])
-def test_a_record_that_lists_an_ended_run_takes_the_next_message(server, sdk, db, cli, thread, tool):
+def test_a_record_that_lists_an_ended_run_takes_the_next_message(
+    server, sdk, db, cli, thread, tool
+):
     hold, name = server.deployment.hold(), f"server/threads/{thread}"
     run = sdk.runs.create(thread, "chat", input=say(hold.text))["run_id"]
     hold.await_workers()
@@ -93,7 +97,9 @@ def test_a_record_that_lists_an_ended_run_takes_the_next_message(server, sdk, db
         save_silently(db, name, busy)
     assert texts(sdk.runs.wait(thread, "chat", input=say("c"))) == turns(hold.text, "b", "c")
     assert sdk.threads.get(thread)["status"] == "idle"
-    assert [each["attempt"] for each in db.agent(name).load()["ended"]][-1] > 2  # the stream has the events of two attempts
+    assert [each["attempt"] for each in db.agent(name).load()["ended"]][
+        -1
+    ] > 2  # the stream has the events of two attempts
 
 
 def test_a_subscriber_receives_the_run_after_a_rollback(server, sdk, db, cli, thread):
@@ -102,25 +108,37 @@ def test_a_subscriber_receives_the_run_after_a_rollback(server, sdk, db, cli, th
     cli("state", "rollback", f"server/threads/{thread}", first)
     sdk.threads.get(thread)
     hold = server.deployment.hold()
-    command(server, thread, "run.start", assistant_id="chat", input=say(hold.text)).raise_for_status()
+    command(
+        server, thread, "run.start", assistant_id="chat", input=say(hold.text)
+    ).raise_for_status()
     events = subscribe(server, thread)
     next(events)
     hold.release()
-    assert texts([each for each in events if each["method"] == "values"][-1]["data"]) == turns("a", hold.text)
+    assert texts([each for each in events if each["method"] == "values"][-1]["data"]) == turns(
+        "a", hold.text
+    )
 
 
 def save_cancellation(db, cli, state):
     """Save the error of a cancelled task. LangGraph does that in a callback, which may come too late for the run."""
     config = {"configurable": state["checkpoint"]}
     cli("agent", "unclaim", f"langgraph/{state['checkpoint']['thread_id']}")
-    HawserSaver(db).put_writes(config, [("__error__", asyncio.CancelledError())], state["tasks"][0]["id"])
+    HawserSaver(db).put_writes(
+        config, [("__error__", asyncio.CancelledError())], state["tasks"][0]["id"]
+    )
 
 
-@pytest.mark.parametrize(("end", "status"), [("rollback", "interrupted"), ("cancel", "idle"), ("failure", "error")])
-def test_parallel_nodes_that_were_stopped_have_not_failed(server, sdk, db, cli, thread, end, status):
+@pytest.mark.parametrize(
+    ("end", "status"), [("rollback", "interrupted"), ("cancel", "idle"), ("failure", "error")]
+)
+def test_parallel_nodes_that_were_stopped_have_not_failed(
+    server, sdk, db, cli, thread, end, status
+):
     hold, name = server.deployment.hold(), f"server/threads/{thread}"
     first = version_of(db, name)
-    run = sdk.runs.create(thread, "twins", input=say("fail" if end == "failure" else hold.text))["run_id"]
+    run = sdk.runs.create(thread, "twins", input=say("fail" if end == "failure" else hold.text))[
+        "run_id"
+    ]
     if end != "failure":
         hold.await_workers()
     if end == "cancel":
@@ -153,7 +171,10 @@ def test_the_status_follows_a_rollback_of_the_checkpoints(sdk, db, cli, thread):
     cli("state", "rollback", name, asking, "--force")
     until(lambda: thread in found(sdk, status="interrupted"))
     cli("state", "rollback", name, finished, "--force")
-    assert (sdk.threads.get(thread)["status"], sdk.threads.get(thread)["updated_at"]) == ("idle", updated)
+    assert (sdk.threads.get(thread)["status"], sdk.threads.get(thread)["updated_at"]) == (
+        "idle",
+        updated,
+    )
     assert thread in found(sdk, status="idle")
 
 
@@ -193,7 +214,9 @@ def test_an_old_record_gets_its_whole_time_to_live(node, sdk, db):
 
 
 def test_an_undeleted_cron_runs_and_marks_the_threads_that_it_keeps(node, sdk, db):
-    cron = sdk.crons.create("chat", schedule="0 * * * *", input=say("hi"), on_run_completed="keep")["cron_id"]
+    cron = sdk.crons.create("chat", schedule="0 * * * *", input=say("hi"), on_run_completed="keep")[
+        "cron_id"
+    ]
     sdk.crons.delete(cron)
     node.advance(HOUR)
     until(lambda: not names(db, cron))
@@ -207,7 +230,9 @@ def test_an_undeleted_cron_runs_and_marks_the_threads_that_it_keeps(node, sdk, d
 def test_a_cron_that_was_due_during_an_outage_does_not_start_after_its_end(node, sdk, thread):
     due = datetime.datetime.fromtimestamp(node.now() + 2 * HOUR, datetime.UTC)
     end = (due + datetime.timedelta(minutes=10)).replace(tzinfo=None)
-    sdk.crons.create_for_thread(thread, "chat", schedule=f"{due.minute} {due.hour} * * *", input=say("hi"), end_time=end)
+    sdk.crons.create_for_thread(
+        thread, "chat", schedule=f"{due.minute} {due.hour} * * *", input=say("hi"), end_time=end
+    )
     assert sdk.crons.search(thread_id=thread)[0]["next_run_date"]
     node.advance(3 * HOUR)
     until(lambda: not sdk.crons.search(thread_id=thread)[0]["next_run_date"])
@@ -218,14 +243,22 @@ def test_thread_tags_reach_the_checkpoints_and_an_open_run(sdk, db, thread):
     def tagged():
         return {each.name for each in db.agents(tags=[tag])}
 
-    config = {"configurable": {"thread_tags": [tag := f"user={uuid.uuid4()}", f"thread:{(other := uuid.uuid4())}"]}}
+    config = {
+        "configurable": {
+            "thread_tags": [tag := f"user={uuid.uuid4()}", f"thread:{(other := uuid.uuid4())}"]
+        }
+    }
     sdk.runs.wait(thread, "chat", input=say("a"), config=config)
-    run = sdk.runs.create(thread, "chat", input=say("b"), config=config, after_seconds=1000 * HOUR)["run_id"]
+    run = sdk.runs.create(thread, "chat", input=say("b"), config=config, after_seconds=1000 * HOUR)[
+        "run_id"
+    ]
     assert tagged() == {f"langgraph/{thread}", f"server/runs/{thread}/{run}"}
     assert not list(db.agents("server", tags=[f"thread:{other}"]))
     for tags in ("user=anna", [7], [""], ["x" * 200], [str(number) for number in range(20)]):
         with pytest.raises(UnprocessableEntityError, match="thread_tags"):
-            sdk.runs.create(thread, "chat", input=say("c"), config={"configurable": {"thread_tags": tags}})
+            sdk.runs.create(
+                thread, "chat", input=say("c"), config={"configurable": {"thread_tags": tags}}
+            )
 
 
 @pytest.mark.parametrize("size", [1, 300_000])
@@ -234,7 +267,9 @@ def test_a_request_in_flight_stores_no_run_in_an_erased_thread(server, sdk, db, 
     run = sdk.runs.create(thread, "chat", input=say(text), after_seconds=1000 * HOUR)["run_id"]
     assert sdk.runs.get(thread, run)["kwargs"]["input"] == say(text)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        request = pool.submit(sdk.runs.create, thread, "chat", input=say(text), metadata={"held_by": hold.text})
+        request = pool.submit(
+            sdk.runs.create, thread, "chat", input=say(text), metadata={"held_by": hold.text}
+        )
         try:
             hold.await_workers()
             cli("agent", "delete", f"server/threads/{thread}", "--purge")

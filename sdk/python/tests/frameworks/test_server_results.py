@@ -54,13 +54,20 @@ class Chat:
         while state["tasks"][0]["state"]:
             state = state["tasks"][0]["state"]
         self.sdk.threads.update_state(
-            self.id, values, checkpoint={"checkpoint_ns": state["checkpoint"]["checkpoint_ns"]}, **options
+            self.id,
+            values,
+            checkpoint={"checkpoint_ns": state["checkpoint"]["checkpoint_ns"]},
+            **options,
         )
 
     def read_everything(self):
         """Read the thread in every way, and return its messages."""
         threads = self.sdk.threads
-        assert threads.get(self.id)["values"] == threads.search(ids=[self.id])[0]["values"] == self.state()["values"]
+        assert (
+            threads.get(self.id)["values"]
+            == threads.search(ids=[self.id])[0]["values"]
+            == self.state()["values"]
+        )
         assert threads.get_history(self.id, limit=100)
         return texts(threads.copy(self.id)["values"])
 
@@ -79,7 +86,11 @@ def test_a_second_answer_is_refused_whatever_checkpoint_it_names(server, by_id, 
     chat = Chat(server, "payment")
     [question] = chat.ask()
     shown = {"checkpoint_id": chat.state()["checkpoint"]["checkpoint_id"]}
-    options = {"checkpoint": {"checkpoint": shown}, "checkpoint_id": shown, "config": {"config": {"configurable": shown}}}[place]
+    options = {
+        "checkpoint": {"checkpoint": shown},
+        "checkpoint_id": shown,
+        "config": {"config": {"configurable": shown}},
+    }[place]
     chat.answer({question: "yes"} if by_id else "yes", **options)
     with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
         chat.answer({question: "no"} if by_id else "no", **options)
@@ -95,14 +106,19 @@ def test_an_answer_for_an_earlier_checkpoint_does_not_reach_the_next_question(se
     [second] = chat.answer("yes", checkpoint=shown)["__interrupt__"]
     with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
         chat.answer("yes", checkpoint=shown)
-    assert chat.answer({second["id"]: "no"}, checkpoint=shown)["answers"] == [["first", "yes"], ["first", "no"]]
+    assert chat.answer({second["id"]: "no"}, checkpoint=shown)["answers"] == [
+        ["first", "yes"],
+        ["first", "no"],
+    ]
 
 
 def test_a_stale_id_beside_an_open_id_answers_nothing(server):
     chat = Chat(server, "three")
     ids = {each["value"]: each["id"] for each in chat.run({"name": ""})["__interrupt__"]}
     chat.answer({ids[0]: "a"})
-    assert [each["value"] for each in chat.answer({ids[0]: "a", ids["name?"]: "ada"})["__interrupt__"]] == [1]
+    assert [
+        each["value"] for each in chat.answer({ids[0]: "a", ids["name?"]: "ada"})["__interrupt__"]
+    ] == [1]
 
 
 def test_an_answer_after_an_edit_of_the_root_is_used_once(server):
@@ -116,7 +132,9 @@ def test_an_answer_after_an_edit_of_the_root_is_used_once(server):
 def test_an_answer_whose_question_closes_in_the_queue_changes_nothing(server):
     chat = Chat(server, "payment")
     chat.ask()
-    late = chat.sdk.runs.create(chat.id, "payment", command={"resume": "yes"}, after_seconds=3600)["run_id"]
+    late = chat.sdk.runs.create(chat.id, "payment", command={"resume": "yes"}, after_seconds=3600)[
+        "run_id"
+    ]
     [question] = chat.ask()
     record = server.deployment.hawser.agent(f"server/threads/{chat.id}")
     thread = record.load()
@@ -140,20 +158,31 @@ def test_an_answer_arrives_after_edits_of_a_subgraph(server, graph, by_id):
 def test_parallel_answers_arrive_after_an_edit_of_a_subgraph(server):
     chat = Chat(server, "parallel")
     chat.ask()
-    ids = {task["name"]: task["interrupts"][0]["id"] for task in chat.state()["tasks"][0]["state"]["tasks"]}
+    ids = {
+        task["name"]: task["interrupts"][0]["id"]
+        for task in chat.state()["tasks"][0]["state"]["tasks"]
+    }
     chat.edit_subgraph({"draft": "second"}, as_node="write")
-    assert chat.answer({key: name for name, key in ids.items()})["answers"] == [["second", "approve"], ["second", "other"]]
+    assert chat.answer({key: name for name, key in ids.items()})["answers"] == [
+        ["second", "approve"],
+        ["second", "other"],
+    ]
 
 
 @pytest.mark.parametrize(
-    ("graph", "change"), [("draft", "update"), ("delegating", "update"), ("nested", "edit"), ("nested", "skip")]
+    ("graph", "change"),
+    [("draft", "update"), ("delegating", "update"), ("nested", "edit"), ("nested", "skip")],
 )
 def test_an_answer_that_no_node_uses_fails_its_run(server, graph, change):
     chat = Chat(server, graph)
     chat.ask()
     if change != "update":
-        chat.edit_subgraph({"draft": "harmless"}, as_node="write" if change == "edit" else "approve")
-    result = chat.run(command={"resume": "no", "update": {"draft": "harmless"} if change == "update" else None})
+        chat.edit_subgraph(
+            {"draft": "harmless"}, as_node="write" if change == "edit" else "approve"
+        )
+    result = chat.run(
+        command={"resume": "no", "update": {"draft": "harmless"} if change == "update" else None}
+    )
     assert error_of(result) == "UnusedAnswer"
 
 
@@ -187,7 +216,9 @@ def test_a_corrected_answer_is_accepted(server, graph):
 def test_an_exit_fails_only_its_run(server, graph, kind):
     chat = Chat(server, graph)
     assert error_of(chat.run({"name": kind})) == kind
-    command(server, chat.id, "run.start", assistant_id=graph, input={"name": kind}).raise_for_status()
+    command(
+        server, chat.id, "run.start", assistant_id=graph, input={"name": kind}
+    ).raise_for_status()
     assert list(subscribe(server, chat.id))[-1]["data"]["event"] == "failed"
     assert chat.run({"name": "ada"})["draft"] in ("done", "first")
 
@@ -229,19 +260,34 @@ def test_a_rejected_result_is_dropped(server, graph):
 def test_a_rejected_result_does_not_reopen_its_question(server):
     chat = Chat(server, "trip")
     [question] = chat.run(say("ask for a bad result"))["__interrupt__"]
-    assert error_of(chat.answer("yes")) == error_of(chat.run({"budget": "plenty"})) == "ValidationError"
+    assert (
+        error_of(chat.answer("yes"))
+        == error_of(chat.run({"budget": "plenty"}))
+        == "ValidationError"
+    )
     for answer in ("yes", {question["id"]: "yes"}):
         with pytest.raises(httpx.HTTPStatusError, match="409 Conflict"):
             chat.answer(answer)
 
 
-@pytest.mark.parametrize(("graph", "names_checkpoint"), [("trip", False), ("trip", True), ("routed", False)])
-def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(server, graph, names_checkpoint):
+@pytest.mark.parametrize(
+    ("graph", "names_checkpoint"), [("trip", False), ("trip", True), ("routed", False)]
+)
+def test_a_last_result_is_dropped_only_if_it_would_fail_the_next_message(
+    server, graph, names_checkpoint
+):
     chat = Chat(server, graph)
     assert chat.run(say("bad end"))["budget"] == "plenty"  # LangGraph does not validate it
     assert texts(chat.run({**say("bad end"), "budget": 1})) == ["bad end", *TURN] * 2
     checkpoint = chat.state()["checkpoint"] if names_checkpoint else None
-    assert texts(chat.run(say("a"), checkpoint=checkpoint)) == ["bad end", *TURN, "bad end", "planned", "a", *TURN]
+    assert texts(chat.run(say("a"), checkpoint=checkpoint)) == [
+        "bad end",
+        *TURN,
+        "bad end",
+        "planned",
+        "a",
+        *TURN,
+    ]
 
 
 @pytest.mark.parametrize(("text", "kept"), [("bad", []), ("bad result", ["bad result"])])
@@ -251,7 +297,9 @@ def test_a_thread_that_already_has_a_rejected_value_recovers(server, text, kept)
     graph.invoke(say("a"), config)
     with pytest.raises(ValidationError):
         graph.invoke({**say(text), **({} if kept else {"budget": "plenty"})}, config)
-    chat.id = chat.sdk.threads.create(thread_id=config["configurable"]["thread_id"], graph_id="trip")["thread_id"]
+    chat.id = chat.sdk.threads.create(
+        thread_id=config["configurable"]["thread_id"], graph_id="trip"
+    )["thread_id"]
     assert text in chat.read_everything()
     assert texts(chat.run(say("b"))) == ["a", *TURN, *kept, "b", *TURN]
 
@@ -264,19 +312,28 @@ def test_models_and_untracked_values_reach_the_client(server):
     chat, expected = Chat(server, "report"), {"text": "all is well", "host": "192.0.2.2"}
     assert chat.run({}) == expected
     first, *parts = chat.sdk.runs.stream(chat.id, "report", input={}, stream_mode="custom")
-    assert [part.data for part in parts] == [{"url": "https://example.com/a", "host": "192.0.2.1"}, "https://example.com/b"]
+    assert [part.data for part in parts] == [
+        {"url": "https://example.com/a", "host": "192.0.2.1"},
+        "https://example.com/b",
+    ]
     assert chat.sdk.runs.join(chat.id, first.data["run_id"]) == expected
-    assert "all is well" not in str(server.deployment.hawser.agent(f"server/runs/{chat.id}/{first.data['run_id']}").load())
+    assert "all is well" not in str(
+        server.deployment.hawser.agent(f"server/runs/{chat.id}/{first.data['run_id']}").load()
+    )
 
 
 def test_a_large_integer_stays_exact(server):
     http, numbers = server.http, {"a": HUGE, "b": -(2**63) - 1, "c": 1.5}
-    assert http.post("/runs/wait", json={"assistant_id": "by_context", "input": {}, "context": numbers}).json()["draft"] == repr(
-        numbers
-    )
+    assert http.post(
+        "/runs/wait", json={"assistant_id": "by_context", "input": {}, "context": numbers}
+    ).json()["draft"] == repr(numbers)
     assert http.post("/threads", json={"metadata": numbers}).json()["metadata"] == numbers
-    assert [http.post("/threads/count", json={"metadata": {"a": HUGE + i}}).json() for i in (0, 1)] == [1, 0]
-    http.put("/store/items", json={"namespace": ["numbers"], "key": "a", "value": numbers}).raise_for_status()
+    assert [
+        http.post("/threads/count", json={"metadata": {"a": HUGE + i}}).json() for i in (0, 1)
+    ] == [1, 0]
+    http.put(
+        "/store/items", json={"namespace": ["numbers"], "key": "a", "value": numbers}
+    ).raise_for_status()
     assert http.get("/store/items?namespace=numbers&key=a").json()["value"] == numbers
 
 
@@ -284,7 +341,11 @@ def test_a_search_of_the_store_lists_text_items(server):
     store = HawserStore(server.deployment.hawser)
     for key, value in {"text": "short", "list": [1], "fields": {"n": 1}}.items():
         store.put(("texts",), key, value)
-    assert {item["key"] for item in server.sdk.store.search_items(["texts"])["items"]} == {"text", "list", "fields"}
+    assert {item["key"] for item in server.sdk.store.search_items(["texts"])["items"]} == {
+        "text",
+        "list",
+        "fields",
+    }
     assert [item.key for item in store.search(("texts",), filter={"n": 1})] == ["fields"]
 
 

@@ -36,8 +36,15 @@ def test_an_answer_may_repeat_the_state_and_its_question(server, repeats_message
     messages = chat.run(say("write"))["messages"]
     with pytest.raises(httpx.HTTPStatusError, match="new message"):
         chat.run({"messages": [*messages, *say("and sign")["messages"]]}, command={"resume": "yes"})
-    state = {"messages": messages if repeats_messages else [], "tools": [], "copilotkit": {"actions": []}}
-    assert texts(chat.run(state, command={"resume": "yes", "interruptEvent": "send it?"})) == ["write", "you said yes"]
+    state = {
+        "messages": messages if repeats_messages else [],
+        "tools": [],
+        "copilotkit": {"actions": []},
+    }
+    assert texts(chat.run(state, command={"resume": "yes", "interruptEvent": "send it?"})) == [
+        "write",
+        "you said yes",
+    ]
 
 
 @pytest.mark.parametrize("stop", [{"interrupt_before": ["pay"]}, {"interrupt_after": ["write"]}])
@@ -52,7 +59,10 @@ def test_a_second_tab_does_not_pass_a_breakpoint_again(server, stop, is_edited):
         chat.run(checkpoint=shown)
         chat.run(checkpoint=shown)  # goes back, and asks again
         assert len(chat.payments) == approvals
-        assert (chat.state()["next"], chat.sdk.threads.get(chat.id)["status"]) == (["pay"], "interrupted")
+        assert (chat.state()["next"], chat.sdk.threads.get(chat.id)["status"]) == (
+            ["pay"],
+            "interrupted",
+        )
 
 
 @pytest.mark.parametrize("origin", ["copy", "0.4.0"])
@@ -93,7 +103,9 @@ def test_time_travel_to_a_breakpoint_keeps_its_edits(server, durability):
     chat.run({"name": chat.id}, interrupt_before=["pay"], durability=durability)
     stop = chat.state()["checkpoint"]
     chat.run(durability=durability)
-    fork = chat.sdk.threads.update_state(chat.id, {"answers": ["forked"]}, checkpoint=stop)["checkpoint"]
+    fork = chat.sdk.threads.update_state(chat.id, {"answers": ["forked"]}, checkpoint=stop)[
+        "checkpoint"
+    ]
     chat.run(checkpoint=fork, durability=durability)
     chat.run(checkpoint=stop, command={"update": {"answers": ["updated"]}}, durability=durability)
     assert chat.state()["next"] == ["pay"]
@@ -109,19 +121,32 @@ def test_an_unused_answer_fails_a_run_that_saves_at_its_exit(server, graph):
     chat.ask()
     if graph == "nested":
         chat.edit_subgraph({"draft": "harmless"}, as_node="write")
-    assert error_of(chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")) == "UnusedAnswer"
+    assert (
+        error_of(
+            chat.run(command={"resume": "no", "update": {"draft": "harmless"}}, durability="exit")
+        )
+        == "UnusedAnswer"
+    )
 
 
 @pytest.mark.parametrize("graph", ["trip", "nested_trip", "delta_trip", "transcript_trip"])
 def test_a_run_that_saves_at_its_exit_loses_only_a_rejected_step(server, graph):
     chat = Chat(server, graph)
     chat.run(say("a"), durability="exit")
-    assert len(chat.sdk.threads.get_history(chat.id)) == (2 if graph == "delta_trip" else 1)  # deltas follow an empty checkpoint
+    assert len(chat.sdk.threads.get_history(chat.id)) == (
+        2 if graph == "delta_trip" else 1
+    )  # deltas follow an empty checkpoint
     assert error_of(chat.run(say("bad result"), durability="exit")) == "ValidationError"
     assert chat.read_everything() == ["a", *TURN, "bad result"]
     [question] = chat.run(say("ask"), durability="exit")["__interrupt__"]
     assert error_of(chat.run({"budget": "plenty"}, durability="exit")) == "ValidationError"
-    assert texts(chat.answer({question["id"]: "yes"}, durability="exit")) == ["a", *TURN, "bad result", "ask", *TURN]
+    assert texts(chat.answer({question["id"]: "yes"}, durability="exit")) == [
+        "a",
+        *TURN,
+        "bad result",
+        "ask",
+        *TURN,
+    ]
 
 
 @pytest.mark.parametrize("graph", ["trip", "delta_trip", "transcript_trip"])
@@ -142,15 +167,22 @@ def test_another_attempt_keeps_an_untracked_counter(server, graph):
 def test_another_attempt_fails_without_any_other_untracked_value(server, graph):
     chat = Chat(server, graph)
     error = chat.run({"name": chat.id, "given": "walrus"})["__error__"]
-    assert (error["error"], "untracked values value" in error["message"]) == ("UntrackedValueLost", True)
+    assert (error["error"], "untracked values value" in error["message"]) == (
+        "UntrackedValueLost",
+        True,
+    )
     saved = HawserSaver(server.deployment.hawser).list({"configurable": {"thread_id": chat.id}})
     assert "walrus" not in str([each.checkpoint.get("hawser_untracked") for each in saved])
-    assert chat.run()["seen"] == ([] if graph == "sent_session" else [None])  # as plain LangGraph continues after a crash
+    assert chat.run()["seen"] == (
+        [] if graph == "sent_session" else [None]
+    )  # as plain LangGraph continues after a crash
 
 
 def test_another_attempt_takes_an_untracked_value_from_its_request(server):
     chat = Chat(server, "given_session")
-    assert chat.run({"name": chat.id, "value": {"keys": ["walrus"]}})["seen"] == [{"keys": ["walrus"]}]
+    assert chat.run({"name": chat.id, "value": {"keys": ["walrus"]}})["seen"] == [
+        {"keys": ["walrus"]}
+    ]
     chat = Chat(server, "asking_session")
     chat.ask()
     assert chat.run(command={"resume": "yes", "update": {"value": "walrus"}})["seen"] == ["walrus"]
@@ -177,7 +209,9 @@ def test_a_shutdown_stops_a_run_unless_it_would_lose_a_value(hawser, tmp_path):
         ]
         for graph, given, durability in cases:
             thread, hold = old.sdk.threads.create()["thread_id"], deployment.hold()
-            run = old.sdk.runs.create(thread, graph, input={"name": hold.text, "given": given}, durability=durability)
+            run = old.sdk.runs.create(
+                thread, graph, input={"name": hold.text, "given": given}, durability=durability
+            )
             hold.await_workers()
             runs.append((run, hold))
         old.terminate()
@@ -194,12 +228,24 @@ def test_a_shutdown_stops_a_run_unless_it_would_lose_a_value(hawser, tmp_path):
 def test_an_embedded_server_lets_a_long_node_finish(hawser, tmp_path):
     with Deployment(tmp_path, hawser, graphs={"slow": "server_safety:slow"}) as deployment:
         log, hold = tmp_path / "log", deployment.hold()
-        command = [sys.executable, "-m", "uvicorn", "--factory", "hawserdb.langgraph.server:create_app", "--port", "0"]
+        command = [
+            sys.executable,
+            "-m",
+            "uvicorn",
+            "--factory",
+            "hawserdb.langgraph.server:create_app",
+            "--port",
+            "0",
+        ]
         output = deployment.enter_context(log.open("w"))
-        process = deployment.enter_context(subprocess.Popen(command, cwd=tmp_path, env=deployment.env, stderr=output))
+        process = deployment.enter_context(
+            subprocess.Popen(command, cwd=tmp_path, env=deployment.env, stderr=output)
+        )
         deployment.callback(process.kill)
         until(lambda: "running on" in log.read_text())
-        with get_sync_client(url=re.findall(r"running on (\S+)", log.read_text())[0], api_key=None) as sdk:
+        with get_sync_client(
+            url=re.findall(r"running on (\S+)", log.read_text())[0], api_key=None
+        ) as sdk:
             thread = sdk.threads.create()["thread_id"]
             sdk.runs.create(thread, "slow", input={"name": hold.text})
         hold.await_workers()

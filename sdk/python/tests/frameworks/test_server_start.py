@@ -52,8 +52,16 @@ def test_one_message_has_all_obstacles(tmp_path):
         "exits.py": "raise SystemExit(2)",
         "other.py": "def graph(first, second): pass\nnumber = 1",
     }
-    graphs = {name: f"./{name}.py:graph" for name in ("keyed", "needy", "private", "exits", "other", "absent")}
-    graphs |= {"again": "./keyed.py:second", "script": "./graph.ts:graph", "number": "./other.py:number", "empty": {}}
+    graphs = {
+        name: f"./{name}.py:graph"
+        for name in ("keyed", "needy", "private", "exits", "other", "absent")
+    }
+    graphs |= {
+        "again": "./keyed.py:second",
+        "script": "./graph.ts:graph",
+        "number": "./other.py:number",
+        "empty": {},
+    }
     config = {
         "ui": {"agent": "./ui.tsx"},
         "auht": {"path": "./auth.py:auth"},
@@ -91,7 +99,11 @@ def test_one_message_has_all_obstacles(tmp_path):
         assert process.wait(TIMEOUT) == 1
     _, *obstacles = (message := process.log.read_text()).split("\n- ")
     assert len(obstacles) == len(expected), message
-    assert [pattern for pattern, obstacle in zip(expected, obstacles, strict=True) if not re.search(pattern, obstacle)] == []
+    assert [
+        pattern
+        for pattern, obstacle in zip(expected, obstacles, strict=True)
+        if not re.search(pattern, obstacle)
+    ] == []
     assert "the-secret" not in message
     assert "Traceback" not in message
 
@@ -105,27 +117,53 @@ def test_harmless_keys_get_notes(tmp_path):
         env=["OPENAI_API_KEY"],
         auth={"path": "./auth.py:auth", "cache": {"ttl_seconds": 60}},
         http={"allow_origins": "*", "disable_studio_auth": True, "logging_headers": {}},
-        checkpointer={"backend": "default", "durability": "async", "ttl": {"default_ttl": 5, "sweep_limit": 10}},
+        checkpointer={
+            "backend": "default",
+            "durability": "async",
+            "ttl": {"default_ttl": 5, "sweep_limit": 10},
+        },
     )
     assert findings.obstacles == []
-    keys = ["name", "config", "auth.cache", "http.allow_origins", "http.disable_studio_auth", "http.logging_headers"]
+    keys = [
+        "name",
+        "config",
+        "auth.cache",
+        "http.allow_origins",
+        "http.disable_studio_auth",
+        "http.logging_headers",
+    ]
     assert [note.split()[0] for note in findings.notes] == keys
     assert (config.durability, config.thread_ttl) == ("async", {"strategy": "delete", "ttl": 5})
 
 
 def test_the_sections_http_and_serde(tmp_path):
     headers = {"include": ["X-User"], "includes": ["my-*"]}
-    http = {"configurable_headers": headers, "mount_prefix": "api/", "disable_store": True, "disable_runs": False}
+    http = {
+        "configurable_headers": headers,
+        "mount_prefix": "api/",
+        "disable_store": True,
+        "disable_runs": False,
+    }
     serde = {"allowed_json_modules": [["my", "Plan"]], "allowed_msgpack_modules": None}
     config, findings = read(tmp_path, http=http, checkpointer={"serde": serde})
     assert findings == Findings()
-    assert config.http == Http(configurable_headers=HeaderPatterns(("my-*", "x-user")), mount_prefix="/api", disabled={"store"})
-    assert config.serde == {"allowed_json_modules": [("my", "Plan")], "allowed_msgpack_modules": None}
+    assert config.http == Http(
+        configurable_headers=HeaderPatterns(("my-*", "x-user")),
+        mount_prefix="/api",
+        disabled={"store"},
+    )
+    assert config.serde == {
+        "allowed_json_modules": [("my", "Plan")],
+        "allowed_msgpack_modules": None,
+    }
 
 
 @pytest.mark.parametrize(
     ("handler", "message"),
-    [("auth.on.threads", "data in: assistants, crons, store;"), ("auth.on", "each handler returns a filter")],
+    [
+        ("auth.on.threads", "data in: assistants, crons, store;"),
+        ("auth.on", "each handler returns a filter"),
+    ],
 )
 def test_the_note_on_the_isolation_of_aegra(load, caplog, handler, message):  # noqa: F811
     code = "from langgraph_sdk import Auth\nauth = Auth()\n@auth.authenticate\ndef check(): return 'ada'\n"
@@ -136,7 +174,12 @@ def test_the_note_on_the_isolation_of_aegra(load, caplog, handler, message):  # 
 
 
 def test_the_note_on_a_function_that_imports_another_server(load, caplog):  # noqa: F811
-    log_notes(load({"my_graph.py": "def graph():\n    from aegra_api.core import database"}, ["my_graph.py"]))
+    log_notes(
+        load(
+            {"my_graph.py": "def graph():\n    from aegra_api.core import database"},
+            ["my_graph.py"],
+        )
+    )
     assert "my_graph.py imports aegra_api" in caplog.text
 
 
@@ -184,7 +227,9 @@ def test_a_factory_that_needs_another_object_is_refused():
 
 @pytest.mark.parametrize("package", ["langgraph", "uvicorn"])
 def test_a_missing_extra_has_its_name(tmp_path, package):
-    (tmp_path / f"{package}.py").write_text(f"raise ModuleNotFoundError('No module named {package}', name={package!r})")
+    (tmp_path / f"{package}.py").write_text(
+        f"raise ModuleNotFoundError('No module named {package}', name={package!r})"
+    )
     with Deployment(tmp_path, None) as deployment:
         process = deployment.spawn()
         assert process.wait(TIMEOUT) == 1
@@ -206,7 +251,9 @@ def test_the_summary_and_reload(hawser, tmp_path):
         with get_sync_client(url=url, api_key=None, timeout=TIMEOUT) as client:
             return client.runs.wait(None, "agent", input={})["seen"]
 
-    with Deployment(tmp_path, hawser, graphs={"agent": "./agent.py:graph"}, env=".env") as deployment:
+    with Deployment(
+        tmp_path, hawser, graphs={"agent": "./agent.py:graph"}, env=".env"
+    ) as deployment:
         process = deployment.spawn("--reload")
         until(lambda: "waiting for a change" in process.log.read_text())
         assert "SyntaxError" in process.log.read_text()
@@ -221,5 +268,7 @@ def test_the_summary_and_reload(hawser, tmp_path):
     assert "Graphs:   agent\n" in log
     assert f"Data:     {hawser.url}, namespace {deployment.hawser.namespace}\n" in log
     command = re.findall(r"Console: +(.*) hawser console", log)[0] + ' "$0" console --print'
-    printed = subprocess.run(["sh", "-c", command, binary()], capture_output=True, text=True, env={"HOME": os.devnull})
+    printed = subprocess.run(
+        ["sh", "-c", command, binary()], capture_output=True, text=True, env={"HOME": os.devnull}
+    )
     assert hawser.url in printed.stdout, printed.stderr

@@ -22,16 +22,29 @@ from wait import until
 from hawserdb.langgraph import HawserStore
 from hawserdb.langgraph.server._auth import Caller, Filter
 from hawserdb.langgraph.server._records import due_order
-from hawserdb.langgraph.server._user import ChangedField, authenticated_user, stored_copy, user_for_graphs, user_for_handlers
+from hawserdb.langgraph.server._user import (
+    ChangedField,
+    authenticated_user,
+    stored_copy,
+    user_for_graphs,
+    user_for_handlers,
+)
 from hawserdb.langgraph.server._user_store import UserStore
 from hawserdb.langgraph.server._wire import plain
 
-GRAPHS = {name: f"server_users:{name}" for name in ("echo", "sync_memory", "blocking_memory", "async_memory")}
+GRAPHS = {
+    name: f"server_users:{name}"
+    for name in ("echo", "sync_memory", "blocking_memory", "async_memory")
+}
 
 
 @pytest.fixture(scope="module")
 def server(hawser, tmp_path_factory):
-    config = {"graphs": GRAPHS, "auth": {"path": "server_users:auth"}, "http": {"app": "server_users:app"}}
+    config = {
+        "graphs": GRAPHS,
+        "auth": {"path": "server_users:auth"},
+        "http": {"app": "server_users:app"},
+    }
     with Deployment(tmp_path_factory.mktemp("users"), hawser, **config) as deployment:
         yield deployment.start("--ttl", "30")
 
@@ -49,7 +62,9 @@ def test_handlers_get_the_original_values(server):
         bob.threads.get(thread["thread_id"])
 
 
-@pytest.mark.parametrize(("path", "body"), [("/threads", {}), ("/assistants/search", {}), ("/store/namespaces", {})])
+@pytest.mark.parametrize(
+    ("path", "body"), [("/threads", {}), ("/assistants/search", {}), ("/store/namespaces", {})]
+)
 def test_a_value_without_a_json_form_is_refused_by_its_name(server, path, body):
     response = server.http.post(path, json=body, headers={"Authorization": "ada raw"})
     assert response.status_code == 500
@@ -64,21 +79,37 @@ def test_a_filter_never_matches_by_a_lost_value(value):
 
 def test_the_handler_of_a_run_cannot_read_a_changed_field(server):
     request = {"input": {"messages": []}, "raise_error": False}
-    assert "'object'" in client(server, "ada object").runs.wait(None, "async_memory", **request)["__error__"]["message"]
-    assert client(server, "ada uuid").runs.wait(None, "async_memory", **request)["found"] == {"keys": []}
+    assert (
+        "'object'"
+        in client(server, "ada object").runs.wait(None, "async_memory", **request)["__error__"][
+            "message"
+        ]
+    )
+    assert client(server, "ada uuid").runs.wait(None, "async_memory", **request)["found"] == {
+        "keys": []
+    }
 
 
 @pytest.mark.parametrize(("field", "runs"), [("object", 0), ("uuid", 1)])
 def test_a_cron_acts_as_its_stored_user(server, field, runs):
     sdk = client(server, f"cy {field}")
-    created = sdk.crons.create("echo", schedule="7 3 29 2 *", input=say("a"), on_run_completed="keep")
-    cron, timer = (server.deployment.hawser.agent(f"server/{kind}/{created['cron_id']}") for kind in ("crons", "due/crons"))
+    created = sdk.crons.create(
+        "echo", schedule="7 3 29 2 *", input=say("a"), on_run_completed="keep"
+    )
+    cron, timer = (
+        server.deployment.hawser.agent(f"server/{kind}/{created['cron_id']}")
+        for kind in ("crons", "due/crons")
+    )
     future = timer.load()
     cron.save({**cron.load(), "next_run_date": "2016-02-29T03:07:00+00:00"})
     timer.save({"at": 1}, tags=["due"], order=due_order(1))
     until(lambda: timer.load() == future)
     assert sdk.threads.count(metadata=created["metadata"]) == runs
-    assert runs or "in the handler for threads.create_run, the user's field 'object'" in server.log.read_text()
+    assert (
+        runs
+        or "in the handler for threads.create_run, the user's field 'object'"
+        in server.log.read_text()
+    )
 
 
 class Role(enum.Enum):
@@ -112,9 +143,17 @@ def test_a_stored_user_has_each_field_unchanged_or_unreadable():
     assert (user.get("team"), user["plan"]) == ("red", "free")
     copy = plain(stored_copy(user))
     for_handlers, for_graphs = user_for_handlers(copy), user_for_graphs(copy)
-    assert (for_handlers.teams, for_handlers["team"], for_handlers.get("other")) == (("red",), "red", None)
+    assert (for_handlers.teams, for_handlers["team"], for_handlers.get("other")) == (
+        ("red",),
+        "red",
+        None,
+    )
     for name in ("identity", "role", "connection"):
-        for read in (for_handlers.get, for_handlers.__getitem__, lambda name: getattr(for_handlers, name, None)):
+        for read in (
+            for_handlers.get,
+            for_handlers.__getitem__,
+            lambda name: getattr(for_handlers, name, None),
+        ):
             with pytest.raises(ChangedField, match=name):
                 read(name)
     assert (for_graphs.identity, dict(for_graphs.items())["role"]) == ("ada", "admin")
@@ -135,8 +174,12 @@ def test_a_graph_sees_only_the_items_of_its_user_as_in_a_plain_store(server, gra
         sdk, reference = client(server, name), sync_memory.compile(store=InMemoryStore())
         for namespace in (["notes", "work"], ["notes"]):
             request = {**say(name), "namespace": namespace}
-            assert sdk.runs.wait(None, graph, input=request)["found"] == plain(reference.invoke(request)["found"])
-        assert sdk.runs.wait(None, "async_memory", input=say("hi"))["found"] == {"keys": [name, name]}
+            assert sdk.runs.wait(None, graph, input=request)["found"] == plain(
+                reference.invoke(request)["found"]
+            )
+        assert sdk.runs.wait(None, "async_memory", input=say("hi"))["found"] == {
+            "keys": [name, name]
+        }
         assert sdk.store.get_item(["notes"], name)["namespace"] == ["users", name, "notes"]
 
 
@@ -144,14 +187,26 @@ def test_a_prefix_is_not_added_twice(server):
     namespace = ["users", "dee", "notes"]
     HawserStore(server.deployment.hawser).put(tuple(namespace), "old", {})
     request = {**say("new"), "namespace": namespace}
-    assert client(server, "dee").runs.wait(None, "sync_memory", input=request)["found"]["get"] == namespace
-    assert client(server, "eve").runs.wait(None, "sync_memory", input=request)["found"]["get"] == namespace
-    assert sorted(client(server, "dee").runs.wait(None, "async_memory", input=say("hi"))["found"]["keys"]) == ["new", "old"]
-    assert client(server, "eve").runs.wait(None, "async_memory", input=say("hi"))["found"]["keys"] == ["new"]
+    assert (
+        client(server, "dee").runs.wait(None, "sync_memory", input=request)["found"]["get"]
+        == namespace
+    )
+    assert (
+        client(server, "eve").runs.wait(None, "sync_memory", input=request)["found"]["get"]
+        == namespace
+    )
+    assert sorted(
+        client(server, "dee").runs.wait(None, "async_memory", input=say("hi"))["found"]["keys"]
+    ) == ["new", "old"]
+    assert client(server, "eve").runs.wait(None, "async_memory", input=say("hi"))["found"][
+        "keys"
+    ] == ["new"]
 
 
 def test_a_denial_of_the_store_fails_the_run(server):
-    result = client(server, "ada").runs.wait(None, "sync_memory", input={**say("a"), "namespace": ["forbidden"]}, raise_error=False)
+    result = client(server, "ada").runs.wait(
+        None, "sync_memory", input={**say("a"), "namespace": ["forbidden"]}, raise_error=False
+    )
     assert result["__error__"]["error"] == "PermissionError"
 
 
@@ -236,8 +291,14 @@ def test_no_response_has_the_state_of_an_unreadable_thread(server):
 
 def test_the_client_of_a_route_acts_as_the_user_and_that_of_the_lifespan_as_the_server(server):
     for name in ("ada", "bob"):
-        assert server.http.get("/new", headers={"Authorization": name}).json() == {"owner": name, "warm": ["a"]}
-    assert server.http.get("/new?as=service", headers={"Authorization": "ada"}).json()["owner"] == "service"
+        assert server.http.get("/new", headers={"Authorization": name}).json() == {
+            "owner": name,
+            "warm": ["a"],
+        }
+    assert (
+        server.http.get("/new?as=service", headers={"Authorization": "ada"}).json()["owner"]
+        == "service"
+    )
 
 
 def test_a_route_builds_a_link_to_another_route(server):

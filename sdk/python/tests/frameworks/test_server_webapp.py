@@ -22,16 +22,30 @@ from hawserdb.langgraph.server._headers import select_headers
 from hawserdb.langgraph.server._own_app import replaces
 from hawserdb.langgraph.server._routes import ROUTES
 
-GRAPHS = {"chat": "server_project:chat", **{name: f"server_webapp:{name}" for name in ("headers", "remote", "tenant_graph")}}
+GRAPHS = {
+    "chat": "server_project:chat",
+    **{name: f"server_webapp:{name}" for name in ("headers", "remote", "tenant_graph")},
+}
 CONFIG = {"graphs": GRAPHS, "auth": {"path": "server_webapp:auth"}}
 ADA = {"Authorization": "ada"}
-MODES = ["values", "updates", "messages", "messages-tuple", "tasks", "checkpoints", "debug", "events"]
+MODES = [
+    "values",
+    "updates",
+    "messages",
+    "messages-tuple",
+    "tasks",
+    "checkpoints",
+    "debug",
+    "events",
+]
 
 
 @pytest.fixture(scope="module")
 def api(hawser, tmp_path_factory):
     """A FastAPI application with the default settings."""
-    with Deployment(tmp_path_factory.mktemp("api"), hawser, **CONFIG, http={"app": "server_webapp:api"}) as deployment:
+    with Deployment(
+        tmp_path_factory.mktemp("api"), hawser, **CONFIG, http={"app": "server_webapp:api"}
+    ) as deployment:
         yield deployment.start("--ttl", "30")
 
 
@@ -44,7 +58,10 @@ def site(hawser, tmp_path_factory):
         "enable_custom_route_auth": False,
         "mount_prefix": "/api",
         "disable_store": True,
-        "configurable_headers": {"includes": ["Authorization", "team-*", "x-*"], "excludes": ["x-hid*"]},
+        "configurable_headers": {
+            "includes": ["Authorization", "team-*", "x-*"],
+            "excludes": ["x-hid*"],
+        },
     }
     with Deployment(tmp_path_factory.mktemp("site"), hawser, **CONFIG, http=http) as deployment:
         yield deployment.start("--ttl", "30")
@@ -57,7 +74,12 @@ def digests(headers):
 def stored(hawser):
     """Return every version of every agent, by name."""
     agents = [hawser.agent(info.name) for info in hawser.agents() if info.version]
-    return {agent.name: b"".join(agent.load(version=each.number, as_=bytes) for each in agent.versions()) for agent in agents}
+    return {
+        agent.name: b"".join(
+            agent.load(version=each.number, as_=bytes) for each in agent.versions()
+        )
+        for agent in agents
+    }
 
 
 def test_the_middleware_wraps_all_routes_and_precedes_authentication(api):
@@ -75,7 +97,11 @@ def test_own_routes_are_authenticated_by_default(api, path):
 
 def test_a_route_has_its_user_state_and_links(api):
     expected = {"user": "ada", "scopes": ["read"], "pool": "open", "link": "/files/a"}
-    assert api.http.get("/me", headers=ADA).json() == api.http.get("/nested", headers=ADA).json() == expected
+    assert (
+        api.http.get("/me", headers=ADA).json()
+        == api.http.get("/nested", headers=ADA).json()
+        == expected
+    )
     assert api.http.get("/files/a", headers=ADA).json() == "a"
 
 
@@ -88,9 +114,19 @@ def test_exception_handlers_apply_to_own_routes(api):
 def test_only_an_exact_route_replaces_a_route_of_the_server(api):
     assert api.http.get("/info", headers=ADA).json() == "replaced"
     assert "replaces the route GET /info" in api.log.read_text()
-    paths = ("/{page:path}", "/{a}/{b}", "/threads/{id}/{what}", "/threads/{rest:path}", "/threads/{id}/state")
+    paths = (
+        "/{page:path}",
+        "/{a}/{b}",
+        "/threads/{id}/{what}",
+        "/threads/{rest:path}",
+        "/threads/{id}/state",
+    )
     app = Starlette(
-        routes=[*(Route(path, print, methods=["GET"]) for path in paths), Mount("/assistants", print), Mount("/", print)]
+        routes=[
+            *(Route(path, print, methods=["GET"]) for path in paths),
+            Mount("/assistants", print),
+            Mount("/", print),
+        ]
     )
     assert [(row.method, row.path) for row in ROUTES if replaces(app, row.method, row.path)] == [
         ("GET", "/threads/{thread_id}/state")
@@ -99,7 +135,9 @@ def test_only_an_exact_route_replaces_a_route_of_the_server(api):
 
 def test_a_route_that_the_server_has_added_does_not_hide_a_mount(site):
     assert site.http.get("/api/runs/7/stream").json() == "a job"
-    assert site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401  # the site's pages hide nothing
+    assert (
+        site.http.patch(f"/api/threads/{uuid.uuid4()}/state").status_code == 401
+    )  # the site's pages hide nothing
 
 
 def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan(api):
@@ -107,7 +145,10 @@ def test_get_store_acts_as_the_user_in_a_route_and_as_the_server_in_the_lifespan
     ada, bob = (api.deployment.client(api, Authorization=name).store for name in ("ada", "bob"))
     assert ada.get_item(["notes"], "a")["value"] == {"text": "hi"}
     assert bob.get_item(["notes"], "a") is None
-    assert api.deployment.client(api, Authorization="site").store.search_items([])["items"][0]["key"] == "started"
+    assert (
+        api.deployment.client(api, Authorization="site").store.search_items([])["items"][0]["key"]
+        == "started"
+    )
 
 
 def test_a_graph_that_a_route_calls_keeps_its_own_store(api):
@@ -133,11 +174,19 @@ def test_the_cors_middleware_names_the_allowed_sites(api):
     response = api.http.post("/threads", headers={**ADA, "Origin": "https://app.example"})
     assert response.headers.get_list("access-control-allow-origin") == ["https://app.example"]
     assert "Content-Location" in response.headers["access-control-expose-headers"]
-    assert api.http.post("/threads", headers={**ADA, "Origin": "https://other.example"}).status_code == 403
+    assert (
+        api.http.post("/threads", headers={**ADA, "Origin": "https://other.example"}).status_code
+        == 403
+    )
 
 
 def test_the_size_limit_applies_before_the_middleware(api):
-    assert api.http.post("/threads", content=iter([b"{}".ljust(16 << 20), b" "]), headers=ADA).status_code == 413
+    assert (
+        api.http.post(
+            "/threads", content=iter([b"{}".ljust(16 << 20), b" "]), headers=ADA
+        ).status_code
+        == 413
+    )
 
 
 def test_a_public_route_calls_the_server(site):
@@ -150,7 +199,9 @@ def test_a_public_route_calls_the_server(site):
 
 
 def test_a_client_with_any_header_of_the_project_is_authenticated(site):
-    assert [site.http.get("/api/badge", params={"badge": badge}).json() for badge in ("ada", "")] == [200, 401]
+    assert [
+        site.http.get("/api/badge", params={"badge": badge}).json() for badge in ("ada", "")
+    ] == [200, 401]
 
 
 def test_auth_first_gives_the_middleware_the_user(site):
@@ -160,13 +211,18 @@ def test_auth_first_gives_the_middleware_the_user(site):
 
 
 def test_the_prefix_and_disabled_routes(site):
-    assert [site.http.get(path, headers=ADA).status_code for path in ("/ok", "/info", "/apiinfo", "/api/info")] == [
+    assert [
+        site.http.get(path, headers=ADA).status_code
+        for path in ("/ok", "/info", "/apiinfo", "/api/info")
+    ] == [
         200,
         404,
         404,
         200,
     ]
-    assert site.http.post("/api/store/items/search", headers=ADA).status_code == 405  # from the site's pages
+    assert (
+        site.http.post("/api/store/items/search", headers=ADA).status_code == 405
+    )  # from the site's pages
     groups = {row.path: row.group for row in ROUTES}
     assert set(groups.values()) == {"assistants", "threads", "runs", "store", "meta"}
     assert groups["/threads/{thread_id}/commands"] == groups["/runs/crons"] == "runs"
@@ -183,25 +239,46 @@ def test_the_prefix_and_disabled_routes(site):
     ],
 )
 def test_the_selection_of_headers(includes, excludes, expected):
-    assert list(select_headers(Headers({"X-A": "1", "x-api-key": "2", "cookie": "3"}), includes, excludes)) == expected
+    assert (
+        list(
+            select_headers(
+                Headers({"X-A": "1", "x-api-key": "2", "cookie": "3"}), includes, excludes
+            )
+        )
+        == expected
+    )
 
 
 def test_a_header_cannot_set_or_hide_a_key_of_the_server(api):
-    assert select_headers(Headers({"thread_id": "a", "thread_tags": "b", "team_id": "c"}), ["*"], None) == {"team_id": "c"}
-    configurable = {"thread_id": "a", "__hawser_unstored": ["thread_id"]}  # as RemoteGraph forwards headers
+    assert select_headers(
+        Headers({"thread_id": "a", "thread_tags": "b", "team_id": "c"}), ["*"], None
+    ) == {"team_id": "c"}
+    configurable = {
+        "thread_id": "a",
+        "__hawser_unstored": ["thread_id"],
+    }  # as RemoteGraph forwards headers
     body = {"assistant_id": "chat", "input": say("hi"), "config": {"configurable": configurable}}
-    assert api.http.post("/runs/wait", json=body, headers=ADA).json()["messages"][-1]["content"] == "re: hi"
+    assert (
+        api.http.post("/runs/wait", json=body, headers=ADA).json()["messages"][-1]["content"]
+        == "re: hi"
+    )
 
 
 def test_the_configuration_selects_the_headers(site):
     sent = {"authorization": "ada", "team-name": "ropes", "x-tenant": "a"}
     body = {"assistant_id": "headers", "input": say("hi")}
-    assert site.http.post("/api/runs/wait", json=body, headers={**sent, "x-hidden": "b"}).json()["answers"] == digests(sent)
+    assert site.http.post("/api/runs/wait", json=body, headers={**sent, "x-hidden": "b"}).json()[
+        "answers"
+    ] == digests(sent)
 
 
 def test_a_header_overrides_the_body_and_a_handler_overrides_the_header(api):
     def seen(**headers):
-        body = {"assistant_id": "headers", "input": say("hi"), "config": {"configurable": {"x-org": "from the body"}}}
+        body = {
+            "assistant_id": "headers",
+            "input": say("hi"),
+            "config": {"configurable": {"x-org": "from the body"}},
+        }
         return api.http.post("/runs/wait", json=body, headers=headers).json()["answers"]
 
     assert seen(**ADA, **{"x-api-key": "key"}) == digests({"x-org": "from the body"})
@@ -221,11 +298,17 @@ def test_only_the_request_of_an_open_run_stores_a_header(api, graph):
     secret = uuid.uuid4().hex
     sdk = api.deployment.client(api, **ADA, **{"x-tenant": secret})
     thread = sdk.threads.create()["thread_id"]
-    parts = list(sdk.runs.stream(thread, graph, input=say("hi"), stream_mode=MODES, stream_subgraphs=True))
+    parts = list(
+        sdk.runs.stream(thread, graph, input=say("hi"), stream_mode=MODES, stream_subgraphs=True)
+    )
     assert sdk.threads.get(thread)["values"]["answers"] == digests({"x-tenant": secret})
     sdk.threads.update_state(thread, {"tone": "dry"})
     cron = sdk.crons.create(graph, schedule="7 3 29 2 *")
-    assert [each for each in (*parts, cron, *sdk.threads.get_history(thread), *sdk.runs.list(thread)) if secret in str(each)] == []
+    assert [
+        each
+        for each in (*parts, cron, *sdk.threads.get_history(thread), *sdk.runs.list(thread))
+        if secret in str(each)
+    ] == []
     hawser = api.deployment.hawser
     holders = [name for name, data in stored(hawser).items() if secret.encode() in data]
     for name in holders:  # retention removes the earlier version in the background
@@ -235,10 +318,14 @@ def test_only_the_request_of_an_open_run_stores_a_header(api, graph):
 
 def test_a_stream_behind_middleware_stays_incomplete_at_a_shutdown(api):
     front, hold = api.deployment.start("--no-worker"), api.deployment.hold()
-    with front.http.stream("POST", "/runs/stream", json={"assistant_id": "chat", "input": say(hold.text)}, headers=ADA) as response:
+    with front.http.stream(
+        "POST", "/runs/stream", json={"assistant_id": "chat", "input": say(hold.text)}, headers=ADA
+    ) as response:
         hold.await_workers()
         front.terminate()
-        with pytest.raises(httpx.RemoteProtocolError):  # after a complete response, no client would reconnect
+        with pytest.raises(
+            httpx.RemoteProtocolError
+        ):  # after a complete response, no client would reconnect
             response.read()
     hold.release()
 
@@ -253,6 +340,8 @@ def test_a_run_keeps_its_headers_through_a_kill_and_its_stream_has_a_gap(hawser,
         worker.kill()
         worker.wait()
         hold.release()
-        _, gap, *_, last = deployment.client(deployment.start(), **ADA).runs.join_stream(run["thread_id"], run["run_id"])
+        _, gap, *_, last = deployment.client(deployment.start(), **ADA).runs.join_stream(
+            run["thread_id"], run["run_id"]
+        )
         assert gap.event == "gap"
         assert last.data["inner"]["answers"] == digests({"x-tenant": "acme"})

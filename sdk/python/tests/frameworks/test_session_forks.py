@@ -17,7 +17,11 @@ from google.adk.events import Event, EventActions
 from pydantic_ai import Agent, Conversation
 
 from hawserdb._adapters.jsonl import name_of
-from hawserdb.a2a import HawserPushNotificationConfigStore, HawserTaskStore, HawserVersionedTaskStore
+from hawserdb.a2a import (
+    HawserPushNotificationConfigStore,
+    HawserTaskStore,
+    HawserVersionedTaskStore,
+)
 from hawserdb.adk import HawserSessionService
 from hawserdb.claude import HawserSessionStore
 from hawserdb.openai import HawserSession
@@ -51,7 +55,12 @@ def test_claude(hawser, prefix, copy):
     async def main():
         store = HawserSessionStore(hawser, prefix=prefix, project="shop")
         real, trial = ({"project_key": "shop", "session_id": str(uuid.uuid4())} for _ in range(2))
-        entry = {"type": "user", "uuid": "1", "sessionId": real["session_id"], "message": {"role": "user", "content": "hello"}}
+        entry = {
+            "type": "user",
+            "uuid": "1",
+            "sessionId": real["session_id"],
+            "message": {"role": "user", "content": "hello"},
+        }
         await store.append(real, [entry])
         copy(hawser, f"{prefix}/shop/{real['session_id']}", f"{prefix}/shop/{trial['session_id']}")
         with unchanged(hawser, f"{prefix}/shop/{real['session_id']}"):
@@ -62,7 +71,10 @@ def test_claude(hawser, prefix, copy):
             [message] = await get_session_messages_from_store(store, trial["session_id"])
             assert message.session_id == trial["session_id"]
             await store.append(trial, [{"type": "tag"}])
-            assert await store.load(trial) == [{**entry, "sessionId": trial["session_id"]}, {"type": "tag"}]
+            assert await store.load(trial) == [
+                {**entry, "sessionId": trial["session_id"]},
+                {"type": "tag"},
+            ]
             await store.delete(trial)
         assert await store.load(real) == [entry]
 
@@ -73,14 +85,26 @@ def test_claude(hawser, prefix, copy):
 def test_adk(hawser, prefix, copy, real):
     async def main():
         service = HawserSessionService(hawser, prefix=prefix)
-        await service.create_session(app_name="app", user_id="anna", session_id=real, state={"n": 1, "user:name": "Anna"})
+        await service.create_session(
+            app_name="app", user_id="anna", session_id=real, state={"n": 1, "user:name": "Anna"}
+        )
         copy(hawser, name_of(prefix, "app", "anna", real), f"{prefix}/app/bob/trial")
         with unchanged(hawser, f"{prefix}/app/anna"):
             listed = (await service.list_sessions(app_name="app")).sessions
-            assert [(session.user_id, session.id) for session in listed] == [("anna", real), ("bob", "trial")]
-            await service.append_event(listed[1], Event(author="bob", actions=EventActions(state_delta={"user:name": "Bob"})))
+            assert [(session.user_id, session.id) for session in listed] == [
+                ("anna", real),
+                ("bob", "trial"),
+            ]
+            await service.append_event(
+                listed[1],
+                Event(author="bob", actions=EventActions(state_delta={"user:name": "Bob"})),
+            )
             trial = await service.get_session(app_name="app", user_id="bob", session_id="trial")
-            assert (trial.user_id, trial.id, trial.state) == ("bob", "trial", {"n": 1, "user:name": "Bob"})
+            assert (trial.user_id, trial.id, trial.state) == (
+                "bob",
+                "trial",
+                {"n": 1, "user:name": "Bob"},
+            )
             await service.delete_session(app_name="app", user_id=trial.user_id, session_id=trial.id)
 
     asyncio.run(main())
@@ -93,14 +117,19 @@ def test_pydantic_ai(hawser, prefix, copy, real):
         await store.save(await agent.run("first", conversation=Conversation(conversation_id=real)))
         copy(hawser, name_of(prefix, real), f"{prefix}/trial")
         with unchanged(hawser, name_of(prefix, real)):
-            assert {record.conversation_id for record in await store.list_conversations()} == {real, "trial"}
+            assert {record.conversation_id for record in await store.list_conversations()} == {
+                real,
+                "trial",
+            }
             assert (await store.update("trial", title="Trial")).conversation_id == "trial"
             copy(hawser, name_of(prefix, real), f"{prefix}/second")
             await store.save(await agent.run("second", conversation=await store.load("second")))
             loaded = await store.load("second")
             assert (loaded.conversation_id, len(loaded.messages)) == ("second", 4)
             copy(hawser, name_of(prefix, real), f"{prefix}/third")
-            await store.branch("third", at=1, expected_revision=(await store.load("third")).revision)
+            await store.branch(
+                "third", at=1, expected_revision=(await store.load("third")).revision
+            )
             assert len((await store.load("third")).messages) == 1
             for name in ("trial", "second", "third"):
                 await store.delete(name)
@@ -113,14 +142,23 @@ def test_pydantic_ai(hawser, prefix, copy, real):
 def test_a2a_tasks(hawser, prefix, copy, real):
     async def main():
         caller = ServerCallContext()
-        store, versioned = (kind(hawser, prefix=prefix) for kind in (HawserTaskStore, HawserVersionedTaskStore))
-        await store.save(Task(id=real, context_id="c", history=[Message(message_id="m", task_id=real)]), caller)
+        store, versioned = (
+            kind(hawser, prefix=prefix) for kind in (HawserTaskStore, HawserVersionedTaskStore)
+        )
+        await store.save(
+            Task(id=real, context_id="c", history=[Message(message_id="m", task_id=real)]), caller
+        )
         [original] = hawser.agents(prefix)
         copy(hawser, original.name, original.name.rpartition("/")[0] + "/trial")
         with unchanged(hawser, original.name):
-            assert {task.id for task in (await store.list(ListTasksRequest(), caller)).tasks} == {real, "trial"}
+            assert {task.id for task in (await store.list(ListTasksRequest(), caller)).tasks} == {
+                real,
+                "trial",
+            }
             stored = await versioned.get("trial", caller)
-            assert stored.task == Task(id="trial", context_id="c", history=[Message(message_id="m", task_id="trial")])
+            assert stored.task == Task(
+                id="trial", context_id="c", history=[Message(message_id="m", task_id="trial")]
+            )
             stored.task.status.state = TaskState.TASK_STATE_WORKING
             await versioned.save(stored.task, prev_version=stored.version, context=caller)
             assert await store.get("trial", caller) == stored.task
@@ -131,12 +169,20 @@ def test_a2a_tasks(hawser, prefix, copy, real):
 
 def test_a2a_push_configurations(hawser, prefix, copy):
     async def main():
-        caller, store = ServerCallContext(), HawserPushNotificationConfigStore(hawser, prefix=prefix)
-        await store.set_info("real", TaskPushNotificationConfig(id="hook", url="https://example.com"), caller)
+        caller, store = (
+            ServerCallContext(),
+            HawserPushNotificationConfigStore(hawser, prefix=prefix),
+        )
+        await store.set_info(
+            "real", TaskPushNotificationConfig(id="hook", url="https://example.com"), caller
+        )
         [original] = hawser.agents(prefix)
         copy(hawser, original.name, original.name.replace("/real/", "/trial/"))
         with unchanged(hawser, original.name):
-            configs = [*await store.get_info("trial", caller), *await store.get_info_for_dispatch("trial")]
+            configs = [
+                *await store.get_info("trial", caller),
+                *await store.get_info_for_dispatch("trial"),
+            ]
             assert [config.task_id for config in configs] == ["trial", "trial"]
             await store.delete_info("trial", caller, "hook")
             assert await store.get_info("trial", caller) == []

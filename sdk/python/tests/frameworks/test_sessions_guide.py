@@ -25,9 +25,15 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     monkeypatch.setenv("HAWSER_NAMESPACE", "guide")
     agents.set_tracing_disabled(True)
-    openai, adk = (runpy.run_path(str(ROOT / f"sdk/python/examples/{name}_session.py")) for name in ("openai", "adk"))
+    openai, adk = (
+        runpy.run_path(str(ROOT / f"sdk/python/examples/{name}_session.py"))
+        for name in ("openai", "adk")
+    )
     names: dict[str, Any] = {"agent": agents.Agent(name="counter", model=openai["Counter"]())}
-    pages = [(ROOT / f"docs/frameworks/{name}.md").read_text() for name in ("openai", "claude", "adk", "pydantic-ai", "a2a")]
+    pages = [
+        (ROOT / f"docs/frameworks/{name}.md").read_text()
+        for name in ("openai", "claude", "adk", "pydantic-ai", "a2a")
+    ]
     blocks = re.findall(r"```python\n(.*?)```", "".join(pages), re.DOTALL)
     assert len(blocks) == 5
     for block in blocks:

@@ -27,8 +27,24 @@ from hawserdb.langchain import HawserMiddleware
 from hawserdb.openai import run_agent
 from hawserdb.pydantic_ai import HawserDurability
 
-JSON_RESULTS = [None, "", [], {}, False, 2**70, {"result": None, "raised": "a flag", "cancelled": True}, {"kind": "binary"}]
-OTHER_RESULTS = [float("nan"), b"\xff\x00", (1, 2), {1: "a"}, decimal.Decimal("9.90"), datetime.date(2026, 1, 2)]
+JSON_RESULTS = [
+    None,
+    "",
+    [],
+    {},
+    False,
+    2**70,
+    {"result": None, "raised": "a flag", "cancelled": True},
+    {"kind": "binary"},
+]
+OTHER_RESULTS = [
+    float("nan"),
+    b"\xff\x00",
+    (1, 2),
+    {1: "a"},
+    decimal.Decimal("9.90"),
+    datetime.date(2026, 1, 2),
+]
 RESULTS = JSON_RESULTS + OTHER_RESULTS
 IDS = [f"call-{number}" for number in range(len(RESULTS))]
 
@@ -45,20 +61,37 @@ async def with_openai(run):
     class Model(ScriptedModel):
         async def get_response(self, system_instructions, input, *args, **kwargs):  # noqa: A002
             seen[:] = [item["output"] for item in input if "output" in item]
-            requests = [function_call("look", {"number": number}, call_id=call_id) for number, call_id in enumerate(IDS)]
-            return agents.ModelResponse([assistant_message(json.dumps(seen))] if seen else requests, agents.Usage(), None)
+            requests = [
+                function_call("look", {"number": number}, call_id=call_id)
+                for number, call_id in enumerate(IDS)
+            ]
+            return agents.ModelResponse(
+                [assistant_message(json.dumps(seen))] if seen else requests, agents.Usage(), None
+            )
 
     agents.set_tracing_disabled(True)
-    seen, agent = [], agents.Agent(name="clerk", model=Model([]), tools=[agents.function_tool(look)])
-    return (await (run_agent(run, agent, "Go!") if run else agents.Runner.run(agent, "Go!"))).final_output
+    seen, agent = (
+        [],
+        agents.Agent(name="clerk", model=Model([]), tools=[agents.function_tool(look)]),
+    )
+    return (
+        await (run_agent(run, agent, "Go!") if run else agents.Runner.run(agent, "Go!"))
+    ).final_output
 
 
 async def with_pydantic_ai(run):
     def answer(messages, info):
-        if seen := [part.model_response_str() for part in messages[-1].parts if part.part_kind == "tool-return"]:
+        if seen := [
+            part.model_response_str()
+            for part in messages[-1].parts
+            if part.part_kind == "tool-return"
+        ]:
             return pydantic_ai.ModelResponse([pydantic_ai.TextPart(json.dumps(seen))])
         return pydantic_ai.ModelResponse(
-            [pydantic_ai.ToolCallPart("look", {"number": n}, call_id) for n, call_id in enumerate(IDS)]
+            [
+                pydantic_ai.ToolCallPart("look", {"number": n}, call_id)
+                for n, call_id in enumerate(IDS)
+            ]
         )
 
     agent = pydantic_ai.Agent(FunctionModel(answer), tools=[look])
@@ -74,9 +107,16 @@ async def with_langchain(run):
 
         def _generate(self, messages, *_, **__):
             seen = [message.content for message in messages if message.type == "tool"]
-            requests = [{"name": "look", "args": {"number": number}, "id": call_id} for number, call_id in enumerate(IDS)]
+            requests = [
+                {"name": "look", "args": {"number": number}, "id": call_id}
+                for number, call_id in enumerate(IDS)
+            ]
             return ChatResult(
-                generations=[ChatGeneration(message=AIMessage(json.dumps(seen), tool_calls=[] if seen else requests))]
+                generations=[
+                    ChatGeneration(
+                        message=AIMessage(json.dumps(seen), tool_calls=[] if seen else requests)
+                    )
+                ]
             )
 
     agent = create_agent(Model(), [tool(look)], middleware=[HawserMiddleware(run)] if run else [])

@@ -19,7 +19,13 @@ ITEMS = {"ETag": "7", "Set-Cookie": "a=1"}
 
 
 @pytest.mark.parametrize(
-    "cls", [httpx.Headers, requests.structures.CaseInsensitiveDict, urllib3.HTTPHeaderDict, starlette.datastructures.Headers]
+    "cls",
+    [
+        httpx.Headers,
+        requests.structures.CaseInsensitiveDict,
+        urllib3.HTTPHeaderDict,
+        starlette.datastructures.Headers,
+    ],
 )
 def test_headers_ignore_case_with_and_without_their_class(cls):
     kept = json.loads(json.dumps(Values(keep_subclasses=True).pack("result", cls(ITEMS), "it")))
@@ -32,5 +38,7 @@ def test_headers_ignore_case_with_and_without_their_class(cls):
 
 def test_repeated_headers_stay_apart():
     values = Values(keep_subclasses=True)
-    back = values.unpack("result", values.pack("result", httpx.Headers([("a", "1"), ("A", "2")]), "it"))
+    back = values.unpack(
+        "result", values.pack("result", httpx.Headers([("a", "1"), ("A", "2")]), "it")
+    )
     assert back.get_list("a") == ["1", "2"]

@@ -20,7 +20,16 @@ def source(package: str) -> pathlib.Path:
     if not folder.exists():
         folder.parent.mkdir(exist_ok=True)
         with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            download = ["download", "-q", "--no-deps", "--no-binary", package, "--dest", work, release]
+            download = [
+                "download",
+                "-q",
+                "--no-deps",
+                "--no-binary",
+                package,
+                "--dest",
+                work,
+                release,
+            ]
             subprocess.run([sys.executable, "-m", "pip", *download], check=True)
             [archive] = pathlib.Path(work).iterdir()
             subprocess.run(["tar", "-xf", archive, "-C", work], check=True)

@@ -222,13 +222,17 @@ raise ValueError(await search_async("$name", seen))
 def generate(seed: int, count: int) -> str:
     """Return the source of ``count`` workflows. The first ones contain each block alone, and the others combine blocks."""
     choices = {False: COMMON + PLAIN, True: COMMON + CONCURRENT}
-    programs = [(is_async, [block]) for is_async in choices for block in choices[is_async] + ENDINGS]
+    programs = [
+        (is_async, [block]) for is_async in choices for block in choices[is_async] + ENDINGS
+    ]
     chance = random.Random(seed)
     while len(programs) < count:
         is_async = chance.random() < 0.6
         parts = chance.sample(choices[is_async] + (CONCURRENT if is_async else PLAIN), 2)
         programs.append((is_async, parts + chance.sample(ENDINGS, chance.random() < 0.2)))
-    return "".join(source_of(f"r{number:03}", *program, chance) for number, program in enumerate(programs))
+    return "".join(
+        source_of(f"r{number:03}", *program, chance) for number, program in enumerate(programs)
+    )
 
 
 def source_of(run: str, is_async: bool, parts: Sequence[str], chance: random.Random) -> str:
@@ -238,10 +242,18 @@ def source_of(run: str, is_async: bool, parts: Sequence[str], chance: random.Ran
     )
     body = "\n".join(["seen = [start]", *filled, "return seen"])
     function = f"async def {run}(run, start):\n{textwrap.indent(body, '    ')}"
-    options = [name for name in CHILDREN if re.search(rf"\({name},", body) or (name == "child" and "middle_child" in body)]
-    options.append(f'args=[VALUES["{chance.choice(KINDS)}"]]' if chance.random() < 0.3 else 'args=["start"]')
+    options = [
+        name
+        for name in CHILDREN
+        if re.search(rf"\({name},", body) or (name == "child" and "middle_child" in body)
+    ]
+    options.append(
+        f'args=[VALUES["{chance.choice(KINDS)}"]]' if chance.random() < 0.3 else 'args=["start"]'
+    )
     if receives := body.count("run.receive(") - body.count('"silence"'):
-        messages = ", ".join(f'[{number}, VALUES["{chance.choice(KINDS)}"]]' for number in range(receives))
+        messages = ", ".join(
+            f'[{number}, VALUES["{chance.choice(KINDS)}"]]' for number in range(receives)
+        )
         options.append(f"messages=[{messages}], sends_early={chance.random() < 0.4}")
     if retries := body.count("the person retries"):
         options.append(f"retries={retries}")

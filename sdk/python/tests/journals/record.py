@@ -38,10 +38,26 @@ from outside import working
 from hawserdb import Hawser, durable, testing
 
 from .generate import generate
-from .replay import JOURNALS, SOURCE, Json, Person, continue_cuts, expect, failures_of, load_workflows, new_namespace
+from .replay import (
+    JOURNALS,
+    SOURCE,
+    Json,
+    Person,
+    continue_cuts,
+    expect,
+    failures_of,
+    load_workflows,
+    new_namespace,
+)
 
 SEED, GENERATED = 1, 282
-WRITES = ("state", "append", "save-all", "save-each", "messages")  # the routes that change a version or an inbox
+WRITES = (
+    "state",
+    "append",
+    "save-all",
+    "save-each",
+    "messages",
+)  # the routes that change a version or an inbox
 
 
 class RecordingClient(Hawser):
@@ -51,7 +67,9 @@ class RecordingClient(Hawser):
         super().__init__(url, namespace=new_namespace(), timeout=60)
         self.cuts: list[Json] = []
         self.heads: dict[str, int] = {}
-        self.action = threading.local()  # number counts the person's actions, including the one in progress
+        self.action = (
+            threading.local()
+        )  # number counts the person's actions, including the one in progress
         self._writing = threading.Lock()
 
     def call(self, /, method: str, path: str, **options: Any) -> Any:
@@ -68,11 +86,20 @@ class RecordingClient(Hawser):
             if (version := agent.version) and version.number == self.heads.get(agent.name, 0) + 1:
                 self.heads[agent.name] = version.number
                 state = self.agent(agent.name).load(as_=bytes).decode()
-                saved[agent.name] = {"state": state, "content_type": version.content_type, "labels": version.labels}
+                saved[agent.name] = {
+                    "state": state,
+                    "content_type": version.content_type,
+                    "labels": version.labels,
+                }
             reader = self.agent(agent.name)
             if inbox := [*iter(lambda reader=reader: reader.receive(timeout=0), None)]:
-                inboxes[agent.name] = [{"payload": message.payload.decode(), "labels": message.labels} for message in inbox]
-        actions = max(getattr(self.action, "number", 0), self.cuts[-1]["actions"] if self.cuts else 0)
+                inboxes[agent.name] = [
+                    {"payload": message.payload.decode(), "labels": message.labels}
+                    for message in inbox
+                ]
+        actions = max(
+            getattr(self.action, "number", 0), self.cuts[-1]["actions"] if self.cuts else 0
+        )
         self.cuts.append({"saved": saved, "inboxes": inboxes, "actions": actions})
 
 
@@ -86,7 +113,11 @@ class RecordedPerson(Person):
         super().act(action, call)
 
     def attend(self, run: durable.RunStatus) -> None:
-        if run.id == self.run_id and run.state == "sleeping" and any("message" in step for step in run.steps.values()):
+        if (
+            run.id == self.run_id
+            and run.state == "sleeping"
+            and any("message" in step for step in run.steps.values())
+        ):
             self.send(1)
         super().attend(run)
 
@@ -102,14 +133,26 @@ def record_run(url: str, workflows: ModuleType, name: str) -> Json:
             person.send()
         with working(db, *plan.workflows, threads=4):
             outcome = person.finish()
-        expect("the versions that have a cut", db.heads, {agent.name: agent.head for agent in db.agents("runs")})
-        return {"calls": world.calls, "actions": person.actions, "outcome": outcome, "cuts": db.cuts}
+        expect(
+            "the versions that have a cut",
+            db.heads,
+            {agent.name: agent.head for agent in db.agents("runs")},
+        )
+        return {
+            "calls": world.calls,
+            "actions": person.actions,
+            "outcome": outcome,
+            "cuts": db.cuts,
+        }
 
 
 def record(folder: pathlib.Path) -> Mapping[str, Json]:
     """Write the workflows into a folder, and return the journals of their runs."""
     source = pathlib.Path(__file__).with_name("workflows.py").read_text(encoding="utf-8")
-    source = source.replace("fromtimestamp(0, UTC)  # the recorder sets the time", f"fromtimestamp({int(time.time())}, UTC)")
+    source = source.replace(
+        "fromtimestamp(0, UTC)  # the recorder sets the time",
+        f"fromtimestamp({int(time.time())}, UTC)",
+    )
     (folder / SOURCE).write_text(source + generate(SEED, GENERATED), encoding="utf-8")
     workflows, journals = load_workflows(folder), dict[str, Json]()
 
@@ -133,7 +176,9 @@ def main(target: pathlib.Path) -> None:
         journals = record(pathlib.Path(scratch))
         shutil.copy(pathlib.Path(scratch, SOURCE), target / SOURCE)
     (target / JOURNALS).write_bytes(gzip.compress(json.dumps(journals).encode(), mtime=0))
-    sys.stdout.write(f"recorded {len(journals)} runs with {sum(len(journal['cuts']) for journal in journals.values())} cuts\n")
+    sys.stdout.write(
+        f"recorded {len(journals)} runs with {sum(len(journal['cuts']) for journal in journals.values())} cuts\n"
+    )
 
 
 if __name__ == "__main__":

@@ -64,7 +64,12 @@ DECLARATIONS: dict[str, Declaration] = {
     "skip": {"period": 24, "skip_if_running": True},
     "skip-active": {"period": 24, "skip_if_running": True, "asks": True},
     "skip-catch-up": {"period": "0 3 * * *", "skip_if_running": True, "catch_up": True},
-    "skip-catch-up-active": {"period": "0 3 * * *", "skip_if_running": True, "catch_up": True, "asks": True},
+    "skip-catch-up-active": {
+        "period": "0 3 * * *",
+        "skip_if_running": True,
+        "catch_up": True,
+        "asks": True,
+    },
     "ended": {"period": 24, "catch_up": True, "ends": True},
     "ended-cron": {"period": "0 3 * * *", "ends": True},
 }
@@ -79,7 +84,9 @@ def workflow_of(name: str, declaration: Declaration, *, has_series: bool = True)
 
     workflow = durable.workflow(job, name=name)
     period = declaration["period"]
-    since = datetime.datetime(2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo(declaration.get("zone", "UTC")))
+    since = datetime.datetime(
+        2020, 1, 1, 3, tzinfo=zoneinfo.ZoneInfo(declaration.get("zone", "UTC"))
+    )
     if has_series:
         workflow.every(
             name,
@@ -96,9 +103,18 @@ def store(kit: Kit, versions: list[Version]) -> None:
     for version in versions:
         created_at = datetime.datetime.fromisoformat(version["created_at"])
         kit.advance(max(created_at - kit.now(), datetime.timedelta()))
-        labels = ("=".join(urllib.parse.quote(part, safe="") for part in label) for label in version["labels"].items())
+        labels = (
+            "=".join(urllib.parse.quote(part, safe="") for part in label)
+            for label in version["labels"].items()
+        )
         headers = {"Content-Type": version["content_type"], "Hawser-Label": ", ".join(labels)}
-        kit.call("PUT", f"state/{version['agent']}", headers=headers, body=version["state"].encode(), write=True)
+        kit.call(
+            "PUT",
+            f"state/{version['agent']}",
+            headers=headers,
+            body=version["state"].encode(),
+            write=True,
+        )
 
 
 def newest_versions(db: Hawser) -> list[Version]:
@@ -125,7 +141,12 @@ def record() -> list[Version]:
             kit.worker(*(workflow_of(name, declared) for name, declared in DECLARATIONS.items()))
             kit.advance(DEPLOY - kit.now())
         with Kit() as kit:
-            kit.worker(*(workflow_of(name, one, has_series=not one.get("ends")) for name, one in DECLARATIONS.items()))
+            kit.worker(
+                *(
+                    workflow_of(name, one, has_series=not one.get("ends"))
+                    for name, one in DECLARATIONS.items()
+                )
+            )
             kit.advance(END - kit.now())
         return newest_versions(node)
 
@@ -136,7 +157,10 @@ def main(target: pathlib.Path) -> None:
     versions = record()
     lines = ",\n".join(map(json.dumps, versions))
     target.mkdir(exist_ok=True)
-    (target / FILE).write_text(f'{{"declarations": {json.dumps(DECLARATIONS)},\n"versions": [\n{lines}\n]}}\n', encoding="utf-8")
+    (target / FILE).write_text(
+        f'{{"declarations": {json.dumps(DECLARATIONS)},\n"versions": [\n{lines}\n]}}\n',
+        encoding="utf-8",
+    )
     sys.stdout.write(f"recorded {len(DECLARATIONS)} series in {len(versions)} agents\n")
 
 

@@ -29,7 +29,9 @@ from hawserdb import NotDone, durable
 UTC = datetime.timezone.utc
 RECORDED_AT = datetime.datetime.fromtimestamp(0, UTC)  # the recorder sets the time
 PERIOD_BEGINS = RECORDED_AT + datetime.timedelta(seconds=15)
-SLEEP_ENDS = RECORDED_AT + datetime.timedelta(seconds=80)  # a run leaves its worker for a sleep of over a minute
+SLEEP_ENDS = RECORDED_AT + datetime.timedelta(
+    seconds=80
+)  # a run leaves its worker for a sleep of over a minute
 NEVER = datetime.datetime(9000, 1, 1, tzinfo=UTC)
 RECEIPT = re.compile(r"<[\w.]+#\d+>")
 
@@ -57,12 +59,16 @@ class World:
         self.lock = threading.Lock()
         self.counts = collections.Counter(receipt[1:].partition("#")[0] for receipt in earlier)
         self.calls: dict[str, Any] = {}  # the arguments of each call, by receipt
-        self.hangs: set[str] = set()  # for each call that has hung, the receipt of the call that follows it
+        self.hangs: set[str] = (
+            set()
+        )  # for each call that has hung, the receipt of the call that follows it
         self.has_crashes, self.crashed = has_crashes, set[str]()
 
 
 PLANS: dict[str, Plan] = {}
-WORLDS: dict[str, World] = {}  # by plan; the name of a call begins with the name of its plan and a dot
+WORLDS: dict[
+    str, World
+] = {}  # by plan; the name of a call begins with the name of its plan and a dot
 
 
 def world_of(name: str) -> World:
@@ -79,7 +85,9 @@ def plan(*children: Any, **options: Any) -> Callable[[Any], Any]:
 
 def answer_to(question: str, choices: Sequence[Any]) -> Any:
     """Return the answer to a question that begins with "Approve"."""
-    return choices[-1] if choices else VALUES["order"] if "order" in question else f"yes to {question}"
+    return (
+        choices[-1] if choices else VALUES["order"] if "order" in question else f"yes to {question}"
+    )
 
 
 def describe(value: Any) -> Any:
@@ -124,11 +132,30 @@ class Order:
 
 VALUES: dict[str, Any] = {
     "order": Order(17, decimal.Decimal("9.90"), Colour.GREEN, (Point(1, 2.5),)),
-    "numbers": [2**70, -0.0, float("inf"), 1.5, 2j, fractions.Fraction(1, 3), decimal.Decimal("1E+3"), range(1, 9, 2)],
-    "times": [datetime.datetime(2026, 3, 1, 12, tzinfo=UTC), datetime.date(2026, 1, 2), datetime.time(7), datetime.timedelta(1, 2)],
+    "numbers": [
+        2**70,
+        -0.0,
+        float("inf"),
+        1.5,
+        2j,
+        fractions.Fraction(1, 3),
+        decimal.Decimal("1E+3"),
+        range(1, 9, 2),
+    ],
+    "times": [
+        datetime.datetime(2026, 3, 1, 12, tzinfo=UTC),
+        datetime.date(2026, 1, 2),
+        datetime.time(7),
+        datetime.timedelta(1, 2),
+    ],
     "bytes": [b"\x00\xff", bytearray(b"ab"), uuid.UUID(int=7), pathlib.PurePosixPath("/a/b")],
     "sets": [{1, 2, 3}, frozenset({"a", "b"}), {(1, 2)}, collections.deque([1, 2], 5)],
-    "dicts": [{1: "a", (2, 3): "b"}, collections.Counter("aab"), collections.OrderedDict(b=1, a=2), collections.defaultdict(list)],
+    "dicts": [
+        {1: "a", (2, 3): "b"},
+        collections.Counter("aab"),
+        collections.OrderedDict(b=1, a=2),
+        collections.defaultdict(list),
+    ],
     "texts": ['ä😀\n"\\', "", None, True, Sku("rope-7"), Colour.RED, Point(0, 0.5)],
 }
 
@@ -164,7 +191,9 @@ def fail(name: str, times: int, kind: str = "ValueError") -> str:
         return receipt
     if kind == "Declined":
         raise Declined(receipt, decimal.Decimal("2.50")) from KeyError("card")
-    raise {"ValueError": ValueError, "ConnectionError": ConnectionError, "NotDone": NotDone}[kind](receipt)
+    raise {"ValueError": ValueError, "ConnectionError": ConnectionError, "NotDone": NotDone}[kind](
+        receipt
+    )
 
 
 async def fail_async(name: str, times: int, kind: str = "ValueError") -> str:
@@ -329,7 +358,9 @@ async def long_sleep_in_a_branch(run: durable.AsyncRun) -> Any:
 @plan()
 @durable.workflow
 def long_question(run: durable.Run) -> Any:
-    return search("long_question.a", run.ask("Nobody answers", timeout=SLEEP_ENDS, default=VALUES["order"]))
+    return search(
+        "long_question.a", run.ask("Nobody answers", timeout=SLEEP_ENDS, default=VALUES["order"])
+    )
 
 
 @plan()
@@ -374,21 +405,37 @@ def many_steps(run: durable.Run) -> Any:
 
 
 @plan(args=[VALUES["order"]], keywords={"times": VALUES["times"]})
-@durable.workflow(name="named", priority=3, limit=durable.Limit(2, rate=1000, key=lambda order: order.number, name="shared"))
+@durable.workflow(
+    name="named",
+    priority=3,
+    limit=durable.Limit(2, rate=1000, key=lambda order: order.number, name="shared"),
+)
 def limited_and_named(run: durable.Run, order: Order, *, times: Any = None) -> Any:
-    return [search("named.a", order), run.ask("Approve the limit?"), search("named.b", times), order, times]
+    return [
+        search("named.a", order),
+        run.ask("Approve the limit?"),
+        search("named.b", times),
+        order,
+        times,
+    ]
 
 
 @plan()
 @durable.workflow(loop_per_run=True, limit=1)
 async def own_loop(run: durable.AsyncRun) -> Any:
-    return [search("own_loop.a"), *await asyncio.gather(search_async("own_loop.b"), run.step("c", work, "own_loop.c"))]
+    return [
+        search("own_loop.a"),
+        *await asyncio.gather(search_async("own_loop.b"), run.step("c", work, "own_loop.c")),
+    ]
 
 
 @plan(child, retries=1)
 @durable.workflow
 def retry_continues_a_child(run: durable.Run) -> Any:
-    return [search("retry_continues_a_child.a"), run.call(child, "retry_continues_a_child.b", failures=1)]
+    return [
+        search("retry_continues_a_child.a"),
+        run.call(child, "retry_continues_a_child.b", failures=1),
+    ]
 
 
 @plan(child)
@@ -466,14 +513,18 @@ async def equal_calls_in_branches(run: durable.AsyncRun) -> Any:
             await run.sleep(0.005)
             return await search_async(f"equal_calls_in_branches.{order}", key)
 
-    return sorted([await billed for billed in asyncio.as_completed([bill(order) for order in "abc"])])
+    return sorted(
+        [await billed for billed in asyncio.as_completed([bill(order) for order in "abc"])]
+    )
 
 
 @plan()
 @durable.workflow
 def lambda_with_two_spellings(run: durable.Run) -> Any:
     first = format_with("lambda_with_two_spellings.a", lambda user: {"to": user, "text": "hello"})
-    return run.step("b", lambda: work("lambda_with_two_spellings.b", {"to": first, "text": "hello"}))
+    return run.step(
+        "b", lambda: work("lambda_with_two_spellings.b", {"to": first, "text": "hello"})
+    )
 
 
 def in_pool(function: Callable[..., Any], *arguments: Sequence[Any]) -> list[Any]:

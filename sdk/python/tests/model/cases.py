@@ -41,7 +41,9 @@ def read(path: pathlib.Path) -> Plan:
     except json.JSONDecodeError as error:
         raise ValueError(f"{path}: the plan is not JSON: {error}") from None
     if not isinstance(plan, dict) or plan.get("subject") not in plans.SUBJECTS:
-        raise ValueError(f"{path} is not a case: it must end with the line {PLAN!r} and a plan that names its subject")
+        raise ValueError(
+            f"{path} is not a case: it must end with the line {PLAN!r} and a plan that names its subject"
+        )
     return plan
 
 
@@ -55,7 +57,10 @@ def _dump(value: Any, indent: int) -> str:
     if len(line := json.dumps(value)) + indent <= WIDTH or not isinstance(value, (dict, list)):
         return line
     if isinstance(value, dict):
-        brackets, items = "{}", [f"{json.dumps(key)}: {_dump(item, indent + 2)}" for key, item in value.items()]
+        brackets, items = (
+            "{}",
+            [f"{json.dumps(key)}: {_dump(item, indent + 2)}" for key, item in value.items()],
+        )
     else:
         brackets, items = "[]", [_dump(item, indent + 2) for item in value]
     body = ",\n".join(" " * (indent + 2) + item for item in items)

@@ -45,7 +45,9 @@ class Pool:
         self.in_flight.append(run := message.get("run", ""))
         try:
             is_reused = bool(self.idle)
-            reader, writer = self.idle.pop() if is_reused else await asyncio.open_connection(*address())
+            reader, writer = (
+                self.idle.pop() if is_reused else await asyncio.open_connection(*address())
+            )
             try:
                 writer.write(encode({**message, "reused": is_reused}))
                 response = json.loads(await reader.readline())

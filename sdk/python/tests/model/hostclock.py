@@ -66,5 +66,8 @@ def _replace_datetime() -> None:
 
     shifted = types.SimpleNamespace(**vars(datetime) | {"datetime": _Datetime})
     for name, module in list(sys.modules.items()):
-        if name.startswith("hawserdb.durable.series") and getattr(module, "datetime", None) is datetime:
+        if (
+            name.startswith("hawserdb.durable.series")
+            and getattr(module, "datetime", None) is datetime
+        ):
             module.datetime = shifted

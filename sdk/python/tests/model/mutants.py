@@ -61,7 +61,13 @@ def read(path: pathlib.Path) -> Mutant:
         for edit in edits:
             _apply(edit, files)
         case = path.resolve().parents[1] / "cases" / f"{fields.get('case', path.stem)}.txt"
-        return Mutant(cases.read(case)["subject"], path.stem, case, case.read_text("utf-8-sig").partition(":")[0], files)
+        return Mutant(
+            cases.read(case)["subject"],
+            path.stem,
+            case,
+            case.read_text("utf-8-sig").partition(":")[0],
+            files,
+        )
     except (ValueError, SyntaxError, OSError) as error:
         raise ValueError(f"{path}: {error}") from None
 
@@ -74,7 +80,9 @@ def _apply(edit: dict[str, str], files: dict[str, str]) -> None:
         raise ValueError(f"{name} is not in {', '.join(SOURCES)}")
     text = files[name] if name in files else (ROOT / name).read_text(encoding="utf-8")
     if (count := text.count(edit["old"])) != 1:
-        raise ValueError(f"this text occurs {count} times in {name}, and must occur once; update the mutant:\n{edit['old']}")
+        raise ValueError(
+            f"this text occurs {count} times in {name}, and must occur once; update the mutant:\n{edit['old']}"
+        )
     files[name] = text.replace(edit["old"], edit["new"])
     if name.endswith(".py"):
         compile(files[name], name, "exec")
@@ -82,12 +90,18 @@ def _apply(edit: dict[str, str], files: dict[str, str]) -> None:
 
 def select(words: Iterable[str]) -> list[Mutant]:
     """Return the mutants that the command line names, by their subjects or files."""
-    return [read(path) for word in words for path in (saved(word) if word in plans.SUBJECTS else [pathlib.Path(word)])]
+    return [
+        read(path)
+        for word in words
+        for path in (saved(word) if word in plans.SUBJECTS else [pathlib.Path(word)])
+    ]
 
 
 def source(file: pathlib.Path) -> pathlib.Path:
     """Return the current mutant's version of a file in the repository, or else the file itself."""
-    if (folder := os.environ.get(OVERLAY)) and (changed := folder / file.relative_to(ROOT)).exists():
+    if (folder := os.environ.get(OVERLAY)) and (
+        changed := folder / file.relative_to(ROOT)
+    ).exists():
         return changed
     return file
 
@@ -98,7 +112,9 @@ def hunt(mutants: list[Mutant], parallel: int) -> int:
     with ThreadPoolExecutor(parallel) as pool:
         for mutant, done in zip(mutants, pool.map(_start, mutants), strict=True):
             survivors += done.returncode != 0
-            print(f"{'SURVIVED' if done.returncode else 'caught  '} {mutant.subject}/{mutant.name}: {done.stdout.strip()}")
+            print(
+                f"{'SURVIVED' if done.returncode else 'caught  '} {mutant.subject}/{mutant.name}: {done.stdout.strip()}"
+            )
     print(f"{len(mutants)} mutants: {survivors} survived")
     return 1 if survivors or not mutants else 0
 
@@ -110,14 +126,23 @@ def _start(mutant: Mutant) -> subprocess.CompletedProcess[str]:
         for name, text in mutant.files.items():
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(text, encoding="utf-8")
-        (folder / "overlay.json").write_text(json.dumps({"Replace": {str(ROOT / n): str(folder / n) for n in mutant.files}}))
+        (folder / "overlay.json").write_text(
+            json.dumps({"Replace": {str(ROOT / n): str(folder / n) for n in mutant.files}})
+        )
         env = os.environ | {
             "PYTHONPATH": os.pathsep.join([str(folder / PYTHON), str(HERE.parent)]),
             "GOFLAGS": f"{os.environ.get('GOFLAGS', '')} -overlay={folder / 'overlay.json'}",
             OVERLAY: temporary,
         }
         command = [sys.executable, "-m", "model.mutants", str(mutant.case), mutant.check]
-        return subprocess.run(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        return subprocess.run(
+            command,
+            env=env,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
 
 
 def _catch(case: pathlib.Path, check: str) -> int:
@@ -130,7 +155,11 @@ def _catch(case: pathlib.Path, check: str) -> int:
             print(result.check)
             return 0
         print(
-            f"\n  {case.name}", f"fails with another check, {result.check}: {result.message}" if result.check else "passes", end=""
+            f"\n  {case.name}",
+            f"fails with another check, {result.check}: {result.message}"
+            if result.check
+            else "passes",
+            end="",
         )
     return 1
 

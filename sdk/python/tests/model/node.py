@@ -61,7 +61,9 @@ class Node:
     def now(self) -> float:
         """Return the cluster's time in Unix seconds. While the node is down or paused, compute it from the offset."""
         if self._process is None or self._is_paused:
-            return time.time_ns() / 1e9 + self._offset_ms / 1000  # hostclock does not replace time_ns
+            return (
+                time.time_ns() / 1e9 + self._offset_ms / 1000
+            )  # hostclock does not replace time_ns
         return self._advance(0)
 
     def advance(self, seconds: float) -> float:
@@ -123,12 +125,23 @@ class Node:
 
     def cli(self, *args: str | os.PathLike[str]) -> str:
         """Run a command of ``hawser`` against the node, and return its output. Raise RuntimeError if it fails."""
-        environment = _environment() | {"HAWSER_ENDPOINTS": self.endpoint, "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s"}
+        environment = _environment() | {
+            "HAWSER_ENDPOINTS": self.endpoint,
+            "HAWSER_TIMEOUT": f"{TIMEOUT // 2}s",
+        }
         done = subprocess.run(
-            [dev.binary(), *args], env=environment, input="", capture_output=True, text=True, timeout=TIMEOUT, check=False
+            [dev.binary(), *args],
+            env=environment,
+            input="",
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            check=False,
         )
         if done.returncode:
-            raise RuntimeError(f"hawser {' '.join(map(str, args))} exited with {done.returncode}: {done.stderr.strip()}")
+            raise RuntimeError(
+                f"hawser {' '.join(map(str, args))} exited with {done.returncode}: {done.stderr.strip()}"
+            )
         return done.stdout
 
     def close(self) -> None:
@@ -139,20 +152,47 @@ class Node:
 
     def _start(self, *flags: str) -> None:
         """Start the node, and wait until it leads."""
-        command = [dev.binary(), "server", "--test-clock", "--stop-with-stdin", "--name", "n1", "--bootstrap-expect", "1"]
-        command += ["--data-dir", str(self._data), "--min-free-disk", "-1", "--cache-size", "32MiB", *self.flags, *flags]
+        command = [
+            dev.binary(),
+            "server",
+            "--test-clock",
+            "--stop-with-stdin",
+            "--name",
+            "n1",
+            "--bootstrap-expect",
+            "1",
+        ]
+        command += [
+            "--data-dir",
+            str(self._data),
+            "--min-free-disk",
+            "-1",
+            "--cache-size",
+            "32MiB",
+            *self.flags,
+            *flags,
+        ]
         for offset, name in enumerate(["http", "client", "peer", "gossip"]):
             command += [f"--{name}-addr", f"{HOST}:{self._port + offset}"]
         with self.log.open("ab") as log:
-            options = {"env": _environment(), "stdin": subprocess.PIPE, "stdout": log, "stderr": log}
-            self._process = self._starter.submit(subprocess.Popen, command, preexec_fn=_die_with_parent(), **options).result()
+            options = {
+                "env": _environment(),
+                "stdin": subprocess.PIPE,
+                "stdout": log,
+                "stderr": log,
+            }
+            self._process = self._starter.submit(
+                subprocess.Popen, command, preexec_fn=_die_with_parent(), **options
+            ).result()
         self._is_paused, deadline = False, time.monotonic() + TIMEOUT
         while True:
             try:
                 self._advance(0)
             except (OSError, RuntimeError) as error:
                 if self._process.poll() is not None or time.monotonic() > deadline:
-                    raise RuntimeError(f"the node did not start; its log ends with:\n{self.log.read_text()[-2000:]}") from error
+                    raise RuntimeError(
+                        f"the node did not start; its log ends with:\n{self.log.read_text()[-2000:]}"
+                    ) from error
                 time.sleep(0.01)
             else:
                 return
@@ -160,13 +200,20 @@ class Node:
     def _advance(self, by_ms: int) -> float:
         connection = http.client.HTTPConnection(HOST, self._port, timeout=TIMEOUT)
         try:
-            connection.request("POST", "/v1/clock/advance", json.dumps({"by_ms": by_ms}), {"Content-Type": "application/json"})
+            connection.request(
+                "POST",
+                "/v1/clock/advance",
+                json.dumps({"by_ms": by_ms}),
+                {"Content-Type": "application/json"},
+            )
             response = connection.getresponse()
             body = response.read()
         finally:
             connection.close()
         if response.status != http.HTTPStatus.OK:
-            raise RuntimeError(f"advance the clock by {by_ms} ms: status {response.status}: {body.decode()}")
+            raise RuntimeError(
+                f"advance the clock by {by_ms} ms: status {response.status}: {body.decode()}"
+            )
         return json.loads(body)["time_ms"] / 1000
 
     def _publish(self, offset_ms: int) -> None:
@@ -191,7 +238,10 @@ def _reserve_ports() -> tuple[int, socket.socket]:
         reservation = socket.socket(type=socket.SOCK_DGRAM)
         try:
             reservation.bind((HOST, port))
-            for offset, kind in [*((i, socket.SOCK_STREAM) for i in range(4)), (3, socket.SOCK_DGRAM)]:
+            for offset, kind in [
+                *((i, socket.SOCK_STREAM) for i in range(4)),
+                (3, socket.SOCK_DGRAM),
+            ]:
                 with socket.socket(type=kind) as probe:
                     probe.bind((HOST, port + offset))
         except OSError:

@@ -62,15 +62,21 @@ def play_all(
                 running[reader] = label, plan, process
             if not running:
                 return
-            ready: Any = next(iter(multiprocessing.connection.wait(running, MAX_SECONDS + 300)), None)
+            ready: Any = next(
+                iter(multiprocessing.connection.wait(running, MAX_SECONDS + 300)), None
+            )
             if ready is None:
-                raise TimeoutError(f"these plans neither end nor stop: {[label for label, _, _ in running.values()]}")
+                raise TimeoutError(
+                    f"these plans neither end nor stop: {[label for label, _, _ in running.values()]}"
+                )
             label, plan, process = running.pop(ready)
             with ready:
                 try:
                     result = ready.recv()
                 except EOFError:
-                    result = Result(plan, HARNESS_ERROR, "the process that played the plan has died")
+                    result = Result(
+                        plan, HARNESS_ERROR, "the process that played the plan has died"
+                    )
             process.kill()  # the threads of an interrupted client must not delay its exit
             process.join()
             yield label, result
@@ -95,12 +101,18 @@ class _Overdue(BaseException):
 
 def _child(plan: Plan, should_fail: bool, pipe: Connection) -> None:
     def interrupt(number: int, _: object) -> None:
-        raise _Stopped if number == signal.SIGTERM else _Overdue(f"the plan has not ended within {MAX_SECONDS} s")
+        raise (
+            _Stopped
+            if number == signal.SIGTERM
+            else _Overdue(f"the plan has not ended within {MAX_SECONDS} s")
+        )
 
     folder, result = pathlib.Path(tempfile.mkdtemp(prefix="hawser-model-")), Result(plan)
     stage = Stage(folder, should_fail=should_fail)
     try:
-        signal.signal(signal.SIGINT, lambda *_: None)  # the parent ends its children; an ignored signal would be inherited
+        signal.signal(
+            signal.SIGINT, lambda *_: None
+        )  # the parent ends its children; an ignored signal would be inherited
         signal.signal(signal.SIGTERM, interrupt)
         signal.signal(signal.SIGALRM, interrupt)
         signal.alarm(MAX_SECONDS)

@@ -24,9 +24,17 @@ def shrink(failure: Result, optional: Collection[str], play: Player, seconds: fl
     deadline, tried = time.monotonic() + seconds, set[str]()
     is_last_pass = False
     while time.monotonic() < deadline:
-        cuts = sorted(cuts_of(failure.plan, optional), key=lambda cut: len(str(without(failure.plan, cut))))
-        jobs = ((cut, without(failure.plan, cut)) for cut in cuts if _name(failure.plan, cut) not in tried)
-        with contextlib.closing(play(job for job in jobs if time.monotonic() < deadline)) as results:
+        cuts = sorted(
+            cuts_of(failure.plan, optional), key=lambda cut: len(str(without(failure.plan, cut)))
+        )
+        jobs = (
+            (cut, without(failure.plan, cut))
+            for cut in cuts
+            if _name(failure.plan, cut) not in tried
+        )
+        with contextlib.closing(
+            play(job for job in jobs if time.monotonic() < deadline)
+        ) as results:
             for cut, result in results:
                 if result.check == failure.check:
                     failure, is_last_pass = result, False
@@ -35,7 +43,10 @@ def shrink(failure: Result, optional: Collection[str], play: Player, seconds: fl
             else:
                 if is_last_pass:
                     break
-                tried, is_last_pass = set(), True  # a part that was needed before may be needless now
+                tried, is_last_pass = (
+                    set(),
+                    True,
+                )  # a part that was needed before may be needless now
     return failure
 
 
@@ -49,7 +60,9 @@ def cuts_of(value: Any, optional: Collection[str], path: Path = ()) -> Iterator[
     elif isinstance(value, list):
         size = len(value) // 2
         while size > 1:
-            yield from ((path, slice(start, start + size)) for start in range(0, len(value) - 1, size))
+            yield from (
+                (path, slice(start, start + size)) for start in range(0, len(value) - 1, size)
+            )
             size //= 2
         for index, item in enumerate(value):
             yield path, slice(index, index + 1)
@@ -73,4 +86,6 @@ def _name(plan: Plan, cut: Cut) -> str:
     """Identify a deletion by its content, because other deletions move it."""
     path, key = cut
     container = _at(plan, path)
-    return str((container, key) if isinstance(key, str) else (container[key], container[: key.start][-1:]))
+    return str(
+        (container, key) if isinstance(key, str) else (container[key], container[: key.start][-1:])
+    )

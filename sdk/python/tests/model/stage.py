@@ -31,7 +31,9 @@ POLL = 0.03  # seconds
 
 CPUS = len(os.sched_getaffinity(0))
 
-_IMPORT_PATH = os.pathsep.join(str(pathlib.Path(file).resolve().parents[1]) for file in (hawserdb.__file__, __file__))
+_IMPORT_PATH = os.pathsep.join(
+    str(pathlib.Path(file).resolve().parents[1]) for file in (hawserdb.__file__, __file__)
+)
 
 
 class Stage:
@@ -44,7 +46,9 @@ class Stage:
         self.counts = collections.Counter[str]()
         self.processes: list[Process] = []
         self._resources = contextlib.ExitStack()
-        self._starter = self._resources.enter_context(ThreadPoolExecutor(1))  # a process ends with the thread that started it
+        self._starter = self._resources.enter_context(
+            ThreadPoolExecutor(1)
+        )  # a process ends with the thread that started it
         self._world = World()
         self.port = self._world.server_address[1]
         """The world's port, which programs read from $WORLD."""
@@ -71,16 +75,29 @@ class Stage:
         """Set the world's handler. It runs under ``lock``, may raise a violation, and may wait with ``hold``."""
         self._world.handler = handler
 
-    def start(self, name: str, command: Sequence[object], cwd: str = ".", env: Mapping[str, str] | None = None) -> Process:
+    def start(
+        self,
+        name: str,
+        command: Sequence[object],
+        cwd: str = ".",
+        env: Mapping[str, str] | None = None,
+    ) -> Process:
         """Start a process in a folder of the plan's sources. It gets the node's URL, unless ``env`` has another one."""
         variables = {**os.environ, "PYTHONPATH": _IMPORT_PATH, "WORLD": str(self.port)}
         if "HAWSER_URL" not in (env or {}):
             variables |= {"HAWSER_URL": self.node.url, "CLOCK_OFFSET": str(self.node.offset_file)}
-        arguments = command, self.folder / cwd, variables | dict(env or {}), self.folder / f"{name}.log"
+        arguments = (
+            command,
+            self.folder / cwd,
+            variables | dict(env or {}),
+            self.folder / f"{name}.log",
+        )
         self.processes.append(process := self._starter.submit(Process, *arguments).result())
         return process
 
-    def python(self, name: str, *arguments: object, cwd: str = ".", env: Mapping[str, str] | None = None) -> Process:
+    def python(
+        self, name: str, *arguments: object, cwd: str = ".", env: Mapping[str, str] | None = None
+    ) -> Process:
         """Start Python with arguments. Programs import ``model.clients``, which also sets up the clock for 0.3.0."""
         return self.start(name, [sys.executable, "-X", "faulthandler", *arguments], cwd, env)
 

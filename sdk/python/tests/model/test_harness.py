@@ -33,7 +33,9 @@ def test_a_seed_gives_the_same_plans_in_every_process(monkeypatch):
     outputs = set()
     for salt in "12":
         monkeypatch.setenv("PYTHONHASHSEED", salt)
-        outputs.add(subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout)
+        outputs.add(
+            subprocess.run([sys.executable, "-c", script], capture_output=True, check=True).stdout
+        )
     assert len(outputs) == 1
 
 
@@ -67,6 +69,8 @@ def test_every_mutant_applies_to_the_tree(name):
     ],
 )
 def test_a_mutant_that_does_not_apply_is_refused(file, old, new, error, tmp_path):
-    (path := tmp_path / "fault.toml").write_text(f"[[edit]]\nfile = {file!r}\nold = {old!r}\nnew = {new!r}\n")
+    (path := tmp_path / "fault.toml").write_text(
+        f"[[edit]]\nfile = {file!r}\nold = {old!r}\nnew = {new!r}\n"
+    )
     with pytest.raises(ValueError, match=error):
         mutants.read(path)

@@ -24,9 +24,13 @@ class _Connection(socketserver.StreamRequestHandler):
     disable_nagle_algorithm = True
 
     def handle(self) -> None:
-        with contextlib.suppress(ConnectionError, json.JSONDecodeError, Closed):  # the caller was killed or cancelled
+        with contextlib.suppress(
+            ConnectionError, json.JSONDecodeError, Closed
+        ):  # the caller was killed or cancelled
             for line in self.rfile:
-                self.wfile.write(json.dumps(self.server.dispatch(json.loads(line))).encode() + b"\n")
+                self.wfile.write(
+                    json.dumps(self.server.dispatch(json.loads(line))).encode() + b"\n"
+                )
 
 
 class World(socketserver.ThreadingTCPServer):

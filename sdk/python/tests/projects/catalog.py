@@ -12,7 +12,12 @@ from dataclasses import dataclass, field
 from mock_apis import ANSWER, Json
 
 HELLO = {"input": {"messages": [{"role": "user", "content": "I am Ada. Tell me about ropes."}]}}
-EMAIL = {"author": "bob@example.com", "to": "ada@example.com", "subject": "Ropes", "email_thread": "Which rope do you need?"}
+EMAIL = {
+    "author": "bob@example.com",
+    "to": "ada@example.com",
+    "subject": "Ropes",
+    "email_thread": "Which rope do you need?",
+}
 USER = "USER"  # in a request, stands for a name that differs between conversations
 OWN_MEMORY = {"config": {"configurable": {"user_id": USER}}}
 DEER_FLOW_MODEL = "\nmodels:\n  - {name: mock, use: 'langchain_openai:ChatOpenAI', model: gpt-4o}\n"
@@ -57,20 +62,37 @@ class Project:
 
 
 def configure_deer_flow(root: pathlib.Path) -> None:
-    (root / "config.yaml").write_text((root / "config.example.yaml").read_text().replace("\nmodels:\n", DEER_FLOW_MODEL))
+    (root / "config.yaml").write_text(
+        (root / "config.example.yaml").read_text().replace("\nmodels:\n", DEER_FLOW_MODEL)
+    )
 
 
 PROJECTS = (
-    Project("langchain-ai/react-agent", "d89d249c2a768e8b166c7c4e3bfeff2c73acb00f", [Case("agent")]),
+    Project(
+        "langchain-ai/react-agent", "d89d249c2a768e8b166c7c4e3bfeff2c73acb00f", [Case("agent")]
+    ),
     Project(
         "langchain-ai/memory-agent",
         "09bf577731b4d5a35157cf4e18aa5af3c7a5095d",
-        [Case("agent", runs=[{**HELLO, "context": {"user_id": USER}}], tools=["upsert_memory"], memory=["memories", USER])],
+        [
+            Case(
+                "agent",
+                runs=[{**HELLO, "context": {"user_id": USER}}],
+                tools=["upsert_memory"],
+                memory=["memories", USER],
+            )
+        ],
     ),
     Project(
         "langchain-ai/open_deep_research",
         "408da442a661ea5e40a6163329f82e3f22628949",
-        [Case("Deep Researcher", tools=["ConductResearch", "think_tool", "ResearchComplete"], expected=[ANSWER, "Reflection"])],
+        [
+            Case(
+                "Deep Researcher",
+                tools=["ConductResearch", "think_tool", "ResearchComplete"],
+                expected=[ANSWER, "Reflection"],
+            )
+        ],
     ),
     Project(
         "langchain-ai/agents-from-scratch",
@@ -78,7 +100,10 @@ PROJECTS = (
         [
             Case(
                 "email_assistant_hitl_memory",
-                runs=[{"input": {"email_input": EMAIL}}, {"command": {"resume": [{"type": "accept"}]}}],
+                runs=[
+                    {"input": {"email_input": EMAIL}},
+                    {"command": {"resume": [{"type": "accept"}]}},
+                ],
                 tools=["write_email", "Done"],
                 values={"classification": "respond"},
                 expected=["Email sent"],
@@ -90,11 +115,33 @@ PROJECTS = (
         "langchain-ai/langchain-academy",
         "fa15bec4a51c541c40c261586b037c9d134977b1",
         [
-            Case("agent", "module-1/studio", tools=["multiply"], values={"a": 6, "b": 7}, expected=[ANSWER, "42"]),
+            Case(
+                "agent",
+                "module-1/studio",
+                tools=["multiply"],
+                values={"a": 6, "b": 7},
+                expected=[ANSWER, "42"],
+            ),
             Case("chatbot", "module-2/studio", runs=[HELLO] * 4),
-            Case("agent", "module-3/studio", runs=[{**HELLO, "interrupt_before": ["tools"]}, {}], tools=["add"]),
-            Case("map_reduce", "module-4/studio", runs=[{"input": {"topic": "ropes"}}], expected=["best_selected_joke"]),
-            Case("memory_agent", "module-5/studio", [HELLO | OWN_MEMORY], ["UpdateMemory"], memory=["profile", USER]),
+            Case(
+                "agent",
+                "module-3/studio",
+                runs=[{**HELLO, "interrupt_before": ["tools"]}, {}],
+                tools=["add"],
+            ),
+            Case(
+                "map_reduce",
+                "module-4/studio",
+                runs=[{"input": {"topic": "ropes"}}],
+                expected=["best_selected_joke"],
+            ),
+            Case(
+                "memory_agent",
+                "module-5/studio",
+                [HELLO | OWN_MEMORY],
+                ["UpdateMemory"],
+                memory=["profile", USER],
+            ),
             Case(
                 "task_maistro",
                 "module-6/deployment",
@@ -122,7 +169,9 @@ PROJECTS = (
     Project(
         "google-gemini/gemini-fullstack-langgraph-quickstart",
         "e34e569de465340e42f36cd3cab4fac0c3ce7036",
-        [Case("agent", values={"is_sufficient": True}, routes={"/app/": 503})],  # 503: the frontend is not built
+        [
+            Case("agent", values={"is_sufficient": True}, routes={"/app/": 503})
+        ],  # 503: the frontend is not built
         tree="backend",
     ),
     Project(
@@ -132,7 +181,13 @@ PROJECTS = (
             Case(
                 "lead_agent",
                 "backend",
-                runs=[{**HELLO, "context": {"model_name": "mock", "is_plan_mode": True}, "config": {"recursion_limit": 200}}],
+                runs=[
+                    {
+                        **HELLO,
+                        "context": {"model_name": "mock", "is_plan_mode": True},
+                        "config": {"recursion_limit": 200},
+                    }
+                ],
                 tools=["write_todos", "ls"],
                 values={"path": "/mnt/user-data/workspace", "status": "completed"},
                 expected=[ANSWER, "Updated todo list"],  # only the plan mode has that tool

@@ -40,9 +40,18 @@ HERE = Path(__file__).resolve().parent
 SDK = HERE.parents[1]
 UV = Path(sys.executable).with_name("uv")
 # The licence of LangGraph's own server forbids its use here, and no graph needs a notebook.
-NOT_INSTALLED = ("langgraph-api", "langgraph-runtime-inmem", "langgraph-cli", "jupyter", "notebook", "ipykernel")
+NOT_INSTALLED = (
+    "langgraph-api",
+    "langgraph-runtime-inmem",
+    "langgraph-cli",
+    "jupyter",
+    "notebook",
+    "ipykernel",
+)
 TIMEOUT = 600  # seconds
-TTL = "15"  # seconds; on a busy machine, a live process could lose a shorter claim, and repeat a call
+TTL = (
+    "15"  # seconds; on a busy machine, a live process could lose a shorter claim, and repeat a call
+)
 PERIOD = 1.0  # seconds between two checks
 
 
@@ -56,9 +65,20 @@ def check_out(project: Project, target: Path) -> None:
             git = ["git", "-C", work]
             subprocess.run([*git, "init", "-q", "--bare"], check=True)
             subprocess.run(
-                [*git, "fetch", "-q", "--depth=1", f"https://github.com/{project.repository}", project.commit], check=True
+                [
+                    *git,
+                    "fetch",
+                    "-q",
+                    "--depth=1",
+                    f"https://github.com/{project.repository}",
+                    project.commit,
+                ],
+                check=True,
             )
-        subprocess.run([*git, "archive", "-o", f"{work}/tree.tar", f"{project.commit}:{project.tree}"], check=True)
+        subprocess.run(
+            [*git, "archive", "-o", f"{work}/tree.tar", f"{project.commit}:{project.tree}"],
+            check=True,
+        )
         subprocess.run(["tar", "-xf", f"{work}/tree.tar", "-C", target], check=True)
     project.prepare(target)
 
@@ -67,12 +87,20 @@ def install(project: Project, cache: Path) -> None:
     """Install the newest releases that both the project and the server's extra allow."""
     folder, env = cache / project.name, {**os.environ, "UV_CACHE_DIR": str(cache / "uv")}
     check_out(project, folder / "source")
-    extra = tomllib.loads((SDK / "pyproject.toml").read_text())["project"]["optional-dependencies"]["langgraph-server"]
+    extra = tomllib.loads((SDK / "pyproject.toml").read_text())["project"]["optional-dependencies"][
+        "langgraph-server"
+    ]
     (excludes := folder / "excludes.txt").write_text("\n".join(NOT_INSTALLED))
     requirements = folder / "source" / project.requirements
-    subprocess.run([UV, "venv", "-q", "--allow-existing", "--python", sys.executable, folder / "env"], env=env, check=True)
+    subprocess.run(
+        [UV, "venv", "-q", "--allow-existing", "--python", sys.executable, folder / "env"],
+        env=env,
+        check=True,
+    )
     options = ["--upgrade", "--python", folder / "env", "--excludes", excludes, "-r", requirements]
-    subprocess.run([UV, "pip", "install", "-q", *options, *extra], cwd=requirements.parent, env=env, check=True)
+    subprocess.run(
+        [UV, "pip", "install", "-q", *options, *extra], cwd=requirements.parent, env=env, check=True
+    )
 
 
 class Trial(contextlib.ExitStack):
@@ -83,7 +111,11 @@ class Trial(contextlib.ExitStack):
 
     def __init__(self, folder: Path, case: Case, node_url: str) -> None:
         super().__init__()
-        self.case, self.log, self._folder = case, folder / "source" / case.folder / "hawser-server.log", folder
+        self.case, self.log, self._folder = (
+            case,
+            folder / "source" / case.folder / "hawser-server.log",
+            folder,
+        )
         self.mock = self.enter_context(MockApis(case.tools, case.values))
         threading.Thread(target=self.mock.serve_forever, daemon=True).start()
         self.callback(self.mock.shutdown)
@@ -99,10 +131,22 @@ class Trial(contextlib.ExitStack):
         }
 
     def spawn(self, *flags: str) -> None:
-        command = [self._folder / "env/bin/python", "-m", "hawserdb.langgraph", "serve", "--port", "0", "--ttl", TTL, *flags]
+        command = [
+            self._folder / "env/bin/python",
+            "-m",
+            "hawserdb.langgraph",
+            "serve",
+            "--port",
+            "0",
+            "--ttl",
+            TTL,
+            *flags,
+        ]
         with self.log.open("w") as log:
             folder = self._folder / "source" / self.case.folder
-            self.process = self.enter_context(subprocess.Popen(command, cwd=folder, env=self._env, stdout=log, stderr=log))
+            self.process = self.enter_context(
+                subprocess.Popen(command, cwd=folder, env=self._env, stdout=log, stderr=log)
+            )
         self.callback(self.process.kill)
 
     def start(self) -> None:
@@ -119,9 +163,13 @@ class Trial(contextlib.ExitStack):
 
     def call(self, path: str, body: Json | None = None, status: int = 200) -> Any:
         headers = {"content-type": "application/json", "authorization": "Bearer ada"}
-        request = urllib.request.Request(self.url + path, None if body is None else json.dumps(body).encode(), headers)
+        request = urllib.request.Request(
+            self.url + path, None if body is None else json.dumps(body).encode(), headers
+        )
         try:
-            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT)
+            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                request, timeout=TIMEOUT
+            )
         except urllib.error.HTTPError as error:
             response = error
         with response:
@@ -147,7 +195,11 @@ class Trial(contextlib.ExitStack):
         user, thread = uuid.uuid4().hex, f"/threads/{self.call('/threads', {})['thread_id']}"
         self.mock.hold(at_call)
         for options in json.loads(json.dumps(self.case.runs).replace(USER, user)):
-            request = {"assistant_id": self.case.graph, "stream_mode": ["values", "messages-tuple"], **options}
+            request = {
+                "assistant_id": self.case.graph,
+                "stream_mode": ["values", "messages-tuple"],
+                **options,
+            }
             run = f"{thread}/runs/{self.call(f'{thread}/runs', request)['run_id']}"
             self.until(lambda: self.mock.is_holding.is_set() or self._has_ended(run))  # noqa: B023
             if fault and self.mock.is_holding.is_set():
@@ -169,11 +221,17 @@ class Trial(contextlib.ExitStack):
         assert self.call(f"{thread}/history", {"limit": 100})[0]["values"] == values
         assert all(text in json.dumps(values) for text in self.case.expected), values
         if prefix := [part.replace(USER, user) for part in self.case.memory]:
-            assert self.call("/store/items/search", {"namespace_prefix": prefix})["items"], f"{prefix} has no item"
+            assert self.call("/store/items/search", {"namespace_prefix": prefix})["items"], (
+                f"{prefix} has no item"
+            )
         messages = values.get("messages", ())
         assert not any(message.get("status") == "error" for message in messages), messages
         calls = [[call["name"] for call in message.get("tool_calls", ())] for message in messages]
-        texts = re.sub(r"[0-9a-f-]{32,36}", "ID", json.dumps([(message["type"], message["content"]) for message in messages]))
+        texts = re.sub(
+            r"[0-9a-f-]{32,36}",
+            "ID",
+            json.dumps([(message["type"], message["content"]) for message in messages]),
+        )
         return {"keys": sorted(values), "tools": calls, "texts": texts}
 
     def play(self) -> str:
@@ -181,7 +239,9 @@ class Trial(contextlib.ExitStack):
         if self.case.flags:
             self.spawn()
             assert self.process.wait(TIMEOUT) == 1
-            obstacles = [line for line in self.log.read_text().splitlines() if line.startswith("- ")]
+            obstacles = [
+                line for line in self.log.read_text().splitlines() if line.startswith("- ")
+            ]
             assert len(obstacles) == len(self.case.flags), obstacles
             assert all(flag in "".join(obstacles) for flag in self.case.flags), obstacles
         self.start()
@@ -192,24 +252,36 @@ class Trial(contextlib.ExitStack):
             self.call(path, status=status)
         expected, calls = self.converse(), self.mock.calls
         middle = calls // 2 + 1
-        assert (result := self.converse(self.kill, middle)) == expected, f"after kill -9: {result}, instead of {expected}"
+        assert (result := self.converse(self.kill, middle)) == expected, (
+            f"after kill -9: {result}, instead of {expected}"
+        )
         repeated = self.mock.calls - calls
-        assert (result := self.converse(self.terminate, middle)) == expected, f"after SIGTERM: {result}, instead of {expected}"
-        assert self.mock.calls == calls, f"SIGTERM has changed the model's calls from {calls} to {self.mock.calls}"
+        assert (result := self.converse(self.terminate, middle)) == expected, (
+            f"after SIGTERM: {result}, instead of {expected}"
+        )
+        assert self.mock.calls == calls, (
+            f"SIGTERM has changed the model's calls from {calls} to {self.mock.calls}"
+        )
         return f"model calls: {calls}, repeated after kill -9: {repeated}"
 
 
 def serve(project: Project, cache: Path, node_url: str) -> bool:
     """Play the cases of an installed project, and report whether all have passed."""
     folder, has_passed = cache / project.name, True
-    [release] = re.findall(r"langgraph-([\d.]+)\.dist-info", " ".join(map(str, folder.glob("env/lib/*/site-packages/langgraph-*"))))
+    [release] = re.findall(
+        r"langgraph-([\d.]+)\.dist-info",
+        " ".join(map(str, folder.glob("env/lib/*/site-packages/langgraph-*"))),
+    )
     for case in project.cases:
         title = f"{Path(project.name, case.folder)}, graph {case.graph}, LangGraph {release}"
         with Trial(folder, case, node_url) as trial:
             try:
                 print(f"ok    {title}: {trial.play()}", flush=True)
             except (AssertionError, OSError, subprocess.SubprocessError):
-                print(f"FAIL  {title}\n{traceback.format_exc()}\n{trial.log.read_text()[-5000:]}", flush=True)
+                print(
+                    f"FAIL  {title}\n{traceback.format_exc()}\n{trial.log.read_text()[-5000:]}",
+                    flush=True,
+                )
                 has_passed = False
     return has_passed
 
@@ -217,7 +289,9 @@ def serve(project: Project, cache: Path, node_url: str) -> bool:
 def main() -> None:
     cache, names = Path(sys.argv[1]).resolve(), set(sys.argv[2:])
     if unknown := names - {project.name for project in PROJECTS}:
-        sys.exit(f"unknown projects: {', '.join(unknown)}; the projects are {', '.join(project.name for project in PROJECTS)}")
+        sys.exit(
+            f"unknown projects: {', '.join(unknown)}; the projects are {', '.join(project.name for project in PROJECTS)}"
+        )
     projects = [project for project in PROJECTS if project.name in names or not names]
     for project in projects:
         install(project, cache)

@@ -62,7 +62,9 @@ class ToolCall:
     def question(self) -> str:
         """The text of the question. It identifies recorded questions, so it must never change."""
         subject = "The agent" if self.agent is None else f"Agent {self.agent!r}"
-        return printable(f"{subject} wants to call {self.tool} with {self.arguments} ({self.id}). Allow it?")
+        return printable(
+            f"{subject} wants to call {self.tool} with {self.arguments} ({self.id}). Allow it?"
+        )
 
     @property
     def data(self) -> dict[str, Any]:
@@ -82,7 +84,9 @@ class ToolCall:
 class _Progress:
     """The questions about tool calls that a replay has reached in one scope."""
 
-    counts: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)  # by text without a number
+    counts: collections.Counter[str] = dataclasses.field(
+        default_factory=collections.Counter
+    )  # by text without a number
     reached: set[str] = dataclasses.field(default_factory=set)
 
 
@@ -103,7 +107,11 @@ class Approvals:
         with self._journal.changing:
             waiting = [text for text in self._journal.questions if self._belongs_to(text, call)]
             if not self._has_run(call):
-                return Recorded.QUESTION if waiting or self._repeats_refusal(call) else Recorded.NOTHING
+                return (
+                    Recorded.QUESTION
+                    if waiting or self._repeats_refusal(call)
+                    else Recorded.NOTHING
+                )
             if any(self._is_identified(text) or self._answer_to(text) == YES for text in waiting):
                 return Recorded.QUESTION
             # An old refusal and an outcome may belong to two calls with one id. Either way, no tool is called.
@@ -121,7 +129,10 @@ class Approvals:
         if (is_allowed := self._decided(call)) is not None:
             return is_allowed
         with self._asking(call):
-            return bool(await AsyncRun(self._run).ask(call.question, choices=[YES, NO], data=call.data) == YES)
+            return bool(
+                await AsyncRun(self._run).ask(call.question, choices=[YES, NO], data=call.data)
+                == YES
+            )
 
     def next_record(self, key: str) -> Record:
         """Return the record that the next step with a key will take, or an empty record."""
@@ -142,7 +153,9 @@ class Approvals:
 
     def _is_skipped(self, text: str, branches: Container[str]) -> bool:
         name = name_of_question(text)
-        entry = self._journal.about.get("asked", {}).get(name)  # only the program's questions have entries
+        entry = self._journal.about.get("asked", {}).get(
+            name
+        )  # only the program's questions have entries
         if entry is None or name in self._scope.reached or "call" in entry or is_approval(text):
             return False
         return entry.get("step", "") == self._scope.outer and label_of(entry) in branches
@@ -173,15 +186,24 @@ class Approvals:
             yield
         finally:
             with self._journal.changing:
-                if is_new and name_of_question(text) in self._journal.about.get("asked", ()):  # formats before 4 have no entries
-                    self._journal.note_asked(name_of_question(text), {"call": call.digest, "repeats": self._repeats(call)})
+                if is_new and name_of_question(text) in self._journal.about.get(
+                    "asked", ()
+                ):  # formats before 4 have no entries
+                    self._journal.note_asked(
+                        name_of_question(text),
+                        {"call": call.digest, "repeats": self._repeats(call)},
+                    )
 
     def _next_question(self, call: ToolCall) -> str:
         """Return the text under which the journal keeps the next question about a call."""
         return self._question_number(call, self._progress.counts[call.question] + 1)
 
     def _question_number(self, call: ToolCall, number: int) -> str:
-        return text_in_step(self._journal, f"{call.question} #{number}" if number > 1 else call.question, self._scope.outer)
+        return text_in_step(
+            self._journal,
+            f"{call.question} #{number}" if number > 1 else call.question,
+            self._scope.outer,
+        )
 
     def _belongs_to(self, text: str, call: ToolCall) -> bool:
         """Report whether a recorded question is about a call, and the replay has not reached that question."""

@@ -14,7 +14,9 @@ from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 MAX_ENTRIES = 256
-MAX_BYTES = 32 << 20  # total size of the newest states; the decoded objects may take several times as much
+MAX_BYTES = (
+    32 << 20
+)  # total size of the newest states; the decoded objects may take several times as much
 
 
 class Sized(Protocol):

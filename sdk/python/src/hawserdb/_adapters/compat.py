@@ -13,7 +13,9 @@ from .release import Release
 LANGCHAIN_CORE = Release("LangChain's core library", "langchain-core", "1.9.7", warns=False)
 _PROTOCOL = "langchain_core.tracers._streaming._StreamingCallbackHandler"
 
-LANGCHAIN_CORE.check({f"{_PROTOCOL}.{name}": "" for name in ("tap_output_iter", "tap_output_aiter")})
+LANGCHAIN_CORE.check(
+    {f"{_PROTOCOL}.{name}": "" for name in ("tap_output_iter", "tap_output_aiter")}
+)
 
 
 class StreamingHandler:

@@ -39,7 +39,9 @@ from ..durable.policy import Policy
 
 FORMAT = 3  # the first run format that ignores instructions and stops at a change that cannot be recorded
 ATTRIBUTION_BUDGET = 0.1  # seconds that a step may spend on snapshots that distinguish its changes from those of parallel steps
-SETTLE_ITERATIONS = 20  # event loop iterations in which a framework calls its hooks for a step that has returned
+SETTLE_ITERATIONS = (
+    20  # event loop iterations in which a framework calls its hooks for a step that has returned
+)
 CANCEL_TIMEOUT = 1.0  # seconds that a cancelled caller waits for its call to end, so that the changes are reverted first
 DEFAULT_POLICY = Policy()
 
@@ -56,21 +58,38 @@ def ignores_instructions(run: Run) -> bool:
 class _Contexts:
     """The tracked objects of one execution, and the changes that earlier executions have recorded."""
 
-    def __init__(self, records: Mapping[str, Mapping[str, Any]], detached: Sequence[Mapping[str, Any]]) -> None:
+    def __init__(
+        self, records: Mapping[str, Mapping[str, Any]], detached: Sequence[Mapping[str, Any]]
+    ) -> None:
         self.lock = threading.RLock()
         self.trackers: dict[int, _Tracker] = {}
         self.values = Values(keep_subclasses=True)
-        self.saving: concurrent.futures.Future[None] | None = None  # done when the last step that ended has returned
+        self.saving: concurrent.futures.Future[None] | None = (
+            None  # done when the last step that ended has returned
+        )
         self.outer_steps = {record["in"] for record in records.values() if "in" in record}
-        parts = [part for record in records.values() for part in record.get("attached", {}).values()]
-        self.recorded: dict[str, Change] = {change["id"]: change for part in parts for change in part.get("changes", ())}
+        parts = [
+            part for record in records.values() for part in record.get("attached", {}).values()
+        ]
+        self.recorded: dict[str, Change] = {
+            change["id"]: change for part in parts for change in part.get("changes", ())
+        }
         # A step that runs again loses its attachment. The changes in it stay if other steps have built on them.
-        lost = {change["id"]: change for attached in detached for part in attached.values() for change in part["changes"]}
-        for needed in [part["last"] for part in parts] + [change["after"] for change in self.recorded.values()]:
+        lost = {
+            change["id"]: change
+            for attached in detached
+            for part in attached.values()
+            for change in part["changes"]
+        }
+        for needed in [part["last"] for part in parts] + [
+            change["after"] for change in self.recorded.values()
+        ]:
             while needed in lost:
                 self.recorded[needed] = lost.pop(needed)
                 needed = self.recorded[needed]["after"]
-        self.successors = {change["after"]: change["id"] for change in self.recorded.values() if change["after"]}
+        self.successors = {
+            change["after"]: change["id"] for change in self.recorded.values() if change["after"]
+        }
         self.applied: set[str] = set()
 
 
@@ -92,7 +111,9 @@ class _Tracker:
         self._contexts, self.root, self._reader = contexts, root, reader
         self.last = ""
         self.attempts: dict[TrackedStep, _Attempt] = {}
-        self._baseline: Snapshot | None = None  # the object after the last change; None while no step runs
+        self._baseline: Snapshot | None = (
+            None  # the object after the last change; None while no step runs
+        )
         self._observed: Snapshot | None = None
         self._authors: set[_Attempt] = set()
         self._unsaved: list[Change] = []
@@ -108,7 +129,9 @@ class _Tracker:
         else:
             self.rebase()
         earlier = set(self._fingerprints.get(key, ()))
-        self.attempts[step] = _Attempt(key, step.label, earlier, failed.start if failed else self.last, True)
+        self.attempts[step] = _Attempt(
+            key, step.label, earlier, failed.start if failed else self.last, True
+        )
         for attempt in self.attempts.values():
             attempt.is_alone = len(self.attempts) == 1
 
@@ -139,12 +162,23 @@ class _Tracker:
         self._baseline, self._authors = current, set()
         if not (baseline and current and authors):
             return
-        change: Change = {"id": secrets.token_hex(6), "after": self.last, "authors": sorted(author.key for author in authors)}
+        change: Change = {
+            "id": secrets.token_hex(6),
+            "after": self.last,
+            "authors": sorted(author.key for author in authors),
+        }
         try:
             change["patch"] = _patch.diff(baseline, current, self._contexts.values)
         except Exception as error:  # including errors from the application's __eq__ or __hash__
-            reason = str(error) if isinstance(error, _patch.Unrecordable) else f" ({type(error).__name__})"
-            change["error"] = [" or ".join(sorted({author.label for author in authors})), printable(reason)]
+            reason = (
+                str(error)
+                if isinstance(error, _patch.Unrecordable)
+                else f" ({type(error).__name__})"
+            )
+            change["error"] = [
+                " or ".join(sorted({author.label for author in authors})),
+                printable(reason),
+            ]
         if change.get("patch") == []:
             return
         for fingerprint, location in _patch.cumulative_changes(change.get("patch", [])):
@@ -188,7 +222,9 @@ class _Tracker:
         self._note(change)
         if not skip:
             _patch.apply(self.root, change.get("patch", []), self._reader, self._contexts.values)
-        if self.attempts:  # an outer step runs again, and the change contains what that step has done up to here
+        if (
+            self.attempts
+        ):  # an outer step runs again, and the change contains what that step has done up to here
             self.rebase()
             for attempt in self.attempts.values():
                 attempt.is_alone = False
@@ -196,7 +232,9 @@ class _Tracker:
     def _note(self, change: Change) -> None:
         self.last = change["id"]
         self._contexts.applied.add(self.last)
-        fingerprints = {fingerprint for fingerprint, _ in _patch.cumulative_changes(change.get("patch", []))}
+        fingerprints = {
+            fingerprint for fingerprint, _ in _patch.cumulative_changes(change.get("patch", []))
+        }
         for key in change["authors"]:
             self._fingerprints.setdefault(key, set()).update(fingerprints)
 
@@ -217,7 +255,9 @@ class TrackedStep:
         # A weak map would not free an execution whose context refers to the run.
         with execution.lock:
             if "contexts" not in vars(execution):
-                vars(execution)["contexts"] = _Contexts(execution.journal.steps(), execution.journal.about.get("detached", ()))
+                vars(execution)["contexts"] = _Contexts(
+                    execution.journal.steps(), execution.journal.about.get("detached", ())
+                )
         contexts: _Contexts = vars(execution)["contexts"]
         self._contexts = contexts
         self._trackers: dict[str, _Tracker] = {}
@@ -225,11 +265,21 @@ class TrackedStep:
             for name, root in roots.items():
                 if type(root) not in SCALARS:
                     if id(root) not in contexts.trackers:
-                        reader = Reader(application_packages(root, untagged(execution.journal.about["workflow"])))
+                        reader = Reader(
+                            application_packages(
+                                root, untagged(execution.journal.about["workflow"])
+                            )
+                        )
                         contexts.trackers[id(root)] = _Tracker(contexts, root, reader)
                     self._trackers[name] = contexts.trackers[id(root)]
 
-    def call(self, key: str, function: Callable[..., Any], args: Sequence[Any], policy: Policy = DEFAULT_POLICY) -> Any:
+    def call(
+        self,
+        key: str,
+        function: Callable[..., Any],
+        args: Sequence[Any],
+        policy: Policy = DEFAULT_POLICY,
+    ) -> Any:
         """Run the step in a synchronous workflow, and return its result."""
 
         def attempt(*args: Any) -> Any:
@@ -240,18 +290,26 @@ class TrackedStep:
             return result
 
         try:
-            return self._run._step(key, attempt if self._trackers else function, args, self._tracking(policy))
+            return self._run._step(
+                key, attempt if self._trackers else function, args, self._tracking(policy)
+            )
         finally:
             self._leave()
             self._turn.set_result(None)
 
     async def acall(
-        self, key: str, function: Callable[..., Awaitable[Any]], args: Sequence[Any], policy: Policy = DEFAULT_POLICY
+        self,
+        key: str,
+        function: Callable[..., Awaitable[Any]],
+        args: Sequence[Any],
+        policy: Policy = DEFAULT_POLICY,
     ) -> Any:
         """Run the step in a coroutine workflow, and return its result."""
 
         loop = asyncio.get_running_loop()
-        calling: list[asyncio.Future[None]] = []  # one for the current attempt, unless it has failed
+        calling: list[
+            asyncio.Future[None]
+        ] = []  # one for the current attempt, unless it has failed
         is_cancelled = False
 
         async def attempt(*args: Any) -> Any:
@@ -265,7 +323,9 @@ class TrackedStep:
                 calling.clear()
                 if is_cancelled and not isinstance(error, Exception) and not self._has_returned:
                     for tracker in self._running():
-                        tracker.revert(self)  # a replay does not see the changes of a cancelled step
+                        tracker.revert(
+                            self
+                        )  # a replay does not see the changes of a cancelled step
                 elif self._has_returned and not isinstance(error, Exception):
                     self._leave()
                 raise
@@ -274,7 +334,9 @@ class TrackedStep:
             return result
 
         try:
-            return await self._run._step(key, attempt if self._trackers else function, args, self._tracking(policy))
+            return await self._run._step(
+                key, attempt if self._trackers else function, args, self._tracking(policy)
+            )
         except asyncio.CancelledError:
             if calling and not self._execution.closed.done():
                 is_cancelled = True
@@ -284,7 +346,9 @@ class TrackedStep:
             self._has_returned = True
             if not calling:  # otherwise the call outlives its caller, and its changes are still saved with its outcome
                 self._leave()
-            self._end_turn(loop, SETTLE_ITERATIONS if self._contexts.saving and not loop.is_closed() else 0)
+            self._end_turn(
+                loop, SETTLE_ITERATIONS if self._contexts.saving and not loop.is_closed() else 0
+            )
 
     def suspend(self) -> None:
         """Stop tracking, because code that also runs on replay is about to run inside the step."""
@@ -306,13 +370,19 @@ class TrackedStep:
             yield from (tracker for tracker in self._trackers.values() if self in tracker.attempts)
 
     def _tracking(self, policy: Policy) -> Policy:
-        return dataclasses.replace(policy, attach=self._attach, restore=self._restore) if self._trackers else policy
+        return (
+            dataclasses.replace(policy, attach=self._attach, restore=self._restore)
+            if self._trackers
+            else policy
+        )
 
     def _begin(self) -> None:
         key = self._execution.scope().outer
         with self._contexts.lock:
             for name, tracker in self._trackers.items():
-                if key not in self._contexts.outer_steps:  # parallel branches may not have replayed all of their steps yet
+                if (
+                    key not in self._contexts.outer_steps
+                ):  # parallel branches may not have replayed all of their steps yet
                     self._apply(name, tracker.missing(tracker.newest()))
                 tracker.begin(self, key)
 
@@ -361,13 +431,19 @@ class TrackedStep:
             self._turn.set_result(None)
 
     def _leave(self) -> None:
-        self._observe(None)  # a step without an outcome may have made changes, which a parallel step saves
+        self._observe(
+            None
+        )  # a step without an outcome may have made changes, which a parallel step saves
         for tracker in self._running():
             tracker.leave(self)
 
     def _attach(self) -> dict[str, Any] | None:
         with self._contexts.lock:
-            parts = {name: tracker.commit(self) for name, tracker in self._trackers.items() if self in tracker.attempts}
+            parts = {
+                name: tracker.commit(self)
+                for name, tracker in self._trackers.items()
+                if self in tracker.attempts
+            }
         return {name: part for name, part in parts.items() if part} or None
 
     def _restore(self, attached: dict[str, Any]) -> None:

@@ -19,7 +19,10 @@ from .segment import is_saved_as, savable, segment_of, text_of
 
 CONTENT_TYPE = "application/jsonl"
 MAX_NAME = 512  # bytes in an agent's name
-EMPTY, HASHED = "%", "%-"  # the segment for an empty id, and the prefix of a hashed id; segment_of never returns either
+EMPTY, HASHED = (
+    "%",
+    "%-",
+)  # the segment for an empty id, and the prefix of a hashed id; segment_of never returns either
 
 
 def name_of(prefix: str, *ids: str) -> str:
@@ -44,7 +47,10 @@ def id_in(parent: str, name: str, *hints: str | None) -> str | None:
     """
     segment = name[len(parent) + 1 :]
     ids = ("" if segment == EMPTY else text_of(segment), *hints)
-    return next((text for text in ids if text is not None and is_saved_as(name_of(parent, text), name)), None)
+    return next(
+        (text for text in ids if text is not None and is_saved_as(name_of(parent, text), name)),
+        None,
+    )
 
 
 def line_of(value: Any) -> bytes:
@@ -53,7 +59,10 @@ def line_of(value: Any) -> bytes:
         return _state.encode(value)[0]
     except Invalid:
         text = json.dumps(
-            value, ensure_ascii=False, separators=(",", ":"), default=lambda part: json.loads(_state.encode([part])[0])[0]
+            value,
+            ensure_ascii=False,
+            separators=(",", ":"),
+            default=lambda part: json.loads(_state.encode([part])[0])[0],
         )
         return text.encode(errors="backslashreplace")
 
@@ -65,12 +74,16 @@ class Lines:
     concurrently during an outage, and each can determine whether its own lines were saved.
     """
 
-    def __init__(self, agent: Agent, *, begins_empty: bool = False, content_type: str = CONTENT_TYPE) -> None:
+    def __init__(
+        self, agent: Agent, *, begins_empty: bool = False, content_type: str = CONTENT_TYPE
+    ) -> None:
         self._agent, self._content_type = agent, content_type
         self._begins_empty = begins_empty
         self.turn = threading.RLock()
         """Held during each call. Hold it to make several calls without interference from other threads."""
-        self._lines: list[bytes] = []  # the lines of the handle's current version; never modified in place
+        self._lines: list[
+            bytes
+        ] = []  # the lines of the handle's current version; never modified in place
         self.size = 0
         """The size of the lines in bytes."""
 
@@ -91,10 +104,15 @@ class Lines:
             return self._lines, self._agent.head
 
     def _refresh(self) -> None:
-        if not self._agent.head and (name := savable(self._agent._db, self._agent.name)) != self._agent.name:
+        if (
+            not self._agent.head
+            and (name := savable(self._agent._db, self._agent.name)) != self._agent.name
+        ):
             self._agent = self._agent._db.agent(name)
         try:
-            self._lines, self.size = self._agent._load(lambda state, _: (state.splitlines(), len(state)), unless=self._agent.head)
+            self._lines, self.size = self._agent._load(
+                lambda state, _: (state.splitlines(), len(state)), unless=self._agent.head
+            )
         except Unchanged:
             pass
         except NotFound:
@@ -143,7 +161,10 @@ class Lines:
                         self._create_empty()
                     data, others = b"".join(line + b"\n" for line in lines), beside()
                     if others:
-                        save_all(self._agent._db, [Saving(self._agent, data, self._content_type, labels()), *others])
+                        save_all(
+                            self._agent._db,
+                            [Saving(self._agent, data, self._content_type, labels()), *others],
+                        )
                     else:
                         self._agent._save_encoded(data, self._content_type, labels=labels())
                 except (Conflict, NotFound):

@@ -63,14 +63,18 @@ class TokenHandler(StreamingHandler, BaseCallbackHandler):
     raise_error = True
 
     def __init__(
-        self, find: Callable[[Mapping[str, Any]], ModelCalls | None], on_hidden: Callable[[str], None] | None = None
+        self,
+        find: Callable[[Mapping[str, Any]], ModelCalls | None],
+        on_hidden: Callable[[str], None] | None = None,
     ) -> None:
         self._find, self._on_hidden = find, on_hidden
         self._calls: dict[UUID, ModelCalls] = {}
 
     def on_chat_model_start(self, *_: Any, run_id: UUID, **options: Any) -> None:
         """Assign a call to its step."""
-        if NO_STREAM not in (options.get("tags") or ()) and (calls := self._find(options.get("metadata") or {})):
+        if NO_STREAM not in (options.get("tags") or ()) and (
+            calls := self._find(options.get("metadata") or {})
+        ):
             self._calls[run_id] = calls
             calls.begin(run_id)
 

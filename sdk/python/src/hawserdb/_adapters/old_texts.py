@@ -15,4 +15,7 @@ def is_approval(question: str) -> bool:
 
 def names_call(question: str, tool: str | None, call_id: str | None) -> bool:
     """Report whether a question asks for the approval of a call, whatever its agent and arguments are."""
-    return printable(f" ({call_id}). Allow it?") in question and printable(f" wants to call {tool} with ") in question
+    return (
+        printable(f" ({call_id}). Allow it?") in question
+        and printable(f" wants to call {tool} with ") in question
+    )

@@ -45,7 +45,9 @@ class Release:
         except UnsupportedRelease:
             raise
         except (ImportError, AttributeError) as error:
-            is_package_missing = isinstance(error, ModuleNotFoundError) and "." not in (error.name or "")
+            is_package_missing = isinstance(error, ModuleNotFoundError) and "." not in (
+                error.name or ""
+            )
             if is_package_missing or self._installed() is None:
                 raise
             raise self._unsupported(error) from error
@@ -113,16 +115,26 @@ def _problem_of(path: str, expected: str) -> str | None:
         function = inspect.unwrap(owner)
         if not inspect.isfunction(function):
             return f"{path} is missing"
-        is_patched = function.__module__.partition(".")[0] != path.partition(".")[0]  # as by a tracer, which hides the code
+        is_patched = (
+            function.__module__.partition(".")[0] != path.partition(".")[0]
+        )  # as by a tracer, which hides the code
         return None if is_patched or name in _names_in(function.__code__) else f"{path} is missing"
-    if name in getattr(owner, "__dataclass_fields__", ()):  # a field without a default is not an attribute of its class
+    if name in getattr(
+        owner, "__dataclass_fields__", ()
+    ):  # a field without a default is not an attribute of its class
         return None
     if not hasattr(owner, name):  # neither is an attribute that is only declared
-        return None if inspect.isclass(owner) and name in inspect.get_annotations(owner) else f"{path} is missing"
+        return (
+            None
+            if inspect.isclass(owner) and name in inspect.get_annotations(owner)
+            else f"{path} is missing"
+        )
     part = getattr(owner, name)
     if expected.startswith("="):
         return None if part == expected[1:] else f"the value of {path} has changed"
-    if not expected or getattr(part, "__module__", "").startswith("hawserdb."):  # a patch passed this check before
+    if not expected or getattr(part, "__module__", "").startswith(
+        "hawserdb."
+    ):  # a patch passed this check before
         return None
     if name not in vars(owner):
         return f"{path} is missing"

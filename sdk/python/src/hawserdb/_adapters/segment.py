@@ -11,7 +11,9 @@ from urllib.parse import quote, unquote
 from .._base.errors import NotFound
 from .._store.agent import Client
 
-PLAIN = " !$&'()*+,:;=@|~"  # characters that are not escaped, in addition to letters, digits and "_.-"
+PLAIN = (
+    " !$&'()*+,:;=@|~"  # characters that are not escaped, in addition to letters, digits and "_.-"
+)
 
 
 def segment_of(text: str) -> str:

@@ -56,7 +56,9 @@ class StepText(TextStream):
         if not attempt.output:
             with journal.changing:
                 journal.about.setdefault(STREAMED, 0)
-            attempt.output = Output(stream.stream_of(journal).writer, attempt.key, drops_if_full=True)
+            attempt.output = Output(
+                stream.stream_of(journal).writer, attempt.key, drops_if_full=True
+            )
         stream.add_to(attempt, data)
 
     def _reset(self) -> None:

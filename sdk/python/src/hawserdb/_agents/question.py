@@ -39,7 +39,9 @@ class Questions:
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
-        self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
+        self.waiting: Callable[[], contextlib.AbstractContextManager[object]] = (
+            contextlib.nullcontext
+        )
         """Encloses the wait for an answer, after the question was sent."""
 
     async def ask(self, to: str, question: Any, timeout: float | None) -> Message | None:
@@ -52,7 +54,9 @@ class Questions:
         with self._version_lock:
             self._ensure_version()
         what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
-        session = hashlib.sha256(f"{what} {own._last_save} {self._answered[what]}".encode()).hexdigest()[:32]
+        session = hashlib.sha256(
+            f"{what} {own._last_save} {self._answered[what]}".encode()
+        ).hexdigest()[:32]
         self._sessions.add(session)
         end, after = math.inf if timeout is None else now() + timeout, 0
 
@@ -78,16 +82,25 @@ class Questions:
                     return answer
                 if now() < end:
                     self._check_answerer(to)
-        return await find(0)  # an answer may have arrived in time while this process was paused or disconnected
+        return await find(
+            0
+        )  # an answer may have arrived in time while this process was paused or disconnected
 
     def _send(self, to: str, payload: bytes, session: str) -> None:
         """Send a question. The session id deduplicates a question that was already sent."""
-        headers = {"Hawser-Instance": self._own._db.instance, **header_of({ANSWER_TO: self._own.name})}
+        headers = {
+            "Hawser-Instance": self._own._db.instance,
+            **header_of({ANSWER_TO: self._own.name}),
+        }
         query = {"session": session, "sequence": 1}
         try:
-            self._own._db.call("POST", "messages/" + to, query=query, headers=headers, body=payload, write=True)
+            self._own._db.call(
+                "POST", "messages/" + to, query=query, headers=headers, body=payload, write=True
+            )
         except NotFound as error:
-            raise _no_recipient(to, "the agent does not exist, and no process is running it") from error
+            raise _no_recipient(
+                to, "the agent does not exist, and no process is running it"
+            ) from error
 
     def _check_answerer(self, to: str) -> None:
         """Raise NotFound if the agent is done and no process runs it."""

@@ -23,17 +23,39 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any, TypeVar, cast
 from urllib.parse import quote, unquote
 
-from .._base.errors import Busy, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, Unavailable, VersionGone
+from .._base.errors import (
+    Busy,
+    Corrupt,
+    Fenced,
+    HawserError,
+    Invalid,
+    NotFound,
+    OwnershipLost,
+    Unavailable,
+    VersionGone,
+)
 from .._leases.hold import Hold, held
 from .._store.agent import Client, Owned
-from .._tasks.calls import CallPolicy, Future, Work, as_task, in_thread, is_permanent, on_loop, on_thread, result_of
+from .._tasks.calls import (
+    CallPolicy,
+    Future,
+    Work,
+    as_task,
+    in_thread,
+    is_permanent,
+    on_loop,
+    on_thread,
+    result_of,
+)
 
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
 SCHEMA = "hawser.registry/1"
 MAX_ADDRESS, MAX_LABELS, MAX_SHED, MAX_PROBLEM = 1 << 10, 16 << 10, 10, 64
-REFRESH_INTERVAL = 1.0  # seconds between two reports of an instance, and between two refreshes of a caller's list
+REFRESH_INTERVAL = (
+    1.0  # seconds between two reports of an instance, and between two refreshes of a caller's list
+)
 CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned counts as failed
 REFRESH_WAIT = 0.25  # seconds that a call waits for a refresh before it uses the cached list
 MIN_EJECTION, MAX_EJECTION = 1.0, 30.0
@@ -70,17 +92,32 @@ class Registration:
         ttl: float,
     ) -> None:
         if not all(isinstance(text, str) for text in (address, *labels, *labels.values())):
-            raise TypeError('the address and the labels of an instance must be strings, such as "10.0.0.7:8080"')
+            raise TypeError(
+                'the address and the labels of an instance must be strings, such as "10.0.0.7:8080"'
+            )
         if inspect.iscoroutinefunction(check):  # an unawaited coroutine would never fail
             raise TypeError("check is a coroutine function; use AsyncHawser.register")
-        if not 0 < len(address.encode()) <= MAX_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS:
+        if (
+            not 0 < len(address.encode()) <= MAX_ADDRESS
+            or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS
+        ):
             raise Invalid(
                 f"an instance requires an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS} bytes"
             )
-        self._db, self._service, self._load, self._check, self._ttl = db, service.removesuffix("/"), load, check, ttl
+        self._db, self._service, self._load, self._check, self._ttl = (
+            db,
+            service.removesuffix("/"),
+            load,
+            check,
+            ttl,
+        )
         self._name = f"{self._service}/{quote(db.instance, safe='$&+=:@')}"
         shed = os.environ.get("HAWSER_SHED", "")
-        self._record = {"address": address, "labels": dict(labels), "shed": min(int(shed), MAX_SHED) if shed.isdecimal() else 0}
+        self._record = {
+            "address": address,
+            "labels": dict(labels),
+            "shed": min(int(shed), MAX_SHED) if shed.isdecimal() else 0,
+        }
         self._measured: tuple[float, dict[str, Any]] = (time.monotonic(), {})
         self._tried, self._stopped = threading.Event(), threading.Event()
         self._error: HawserError | None = None
@@ -97,7 +134,9 @@ class Registration:
     def stop(self) -> None:
         """Deregister the instance, without waiting for a hung check."""
         if self._own:
-            with contextlib.suppress(HawserError):  # on failure, a later instance deletes the record
+            with contextlib.suppress(
+                HawserError
+            ):  # on failure, a later instance deletes the record
                 self._own.delete()
         self._stopped.set()
         if self._hold:
@@ -110,9 +149,17 @@ class Registration:
             except HawserError as error:
                 if self._stopped.is_set():
                     return
-                if error.retry == "never" and not isinstance(error, (OwnershipLost, Fenced, Busy)) and not self._tried.is_set():
-                    if error.code == "permission_denied":  # the suggested grant must also cover the next process
-                        before, _, after = error.detail.rpartition(self._name.removeprefix(self._service))
+                if (
+                    error.retry == "never"
+                    and not isinstance(error, (OwnershipLost, Fenced, Busy))
+                    and not self._tried.is_set()
+                ):
+                    if (
+                        error.code == "permission_denied"
+                    ):  # the suggested grant must also cover the next process
+                        before, _, after = error.detail.rpartition(
+                            self._name.removeprefix(self._service)
+                        )
                         error.detail = before + after
                     self._error = error
                     return
@@ -125,7 +172,9 @@ class Registration:
         """Register the instance, and update its report until the claim ends."""
         self._hold = hold = Hold(self._db, "claims", self._name, self._ttl, {})
         hold._report = self._report
-        with held(hold, self._ttl + 2):  # a killed instance with this name holds the claim for one TTL
+        with held(
+            hold, self._ttl + 2
+        ):  # a killed instance with this name holds the claim for one TTL
             if self._stopped.is_set():
                 return
             own = Owned(self._db, hold)
@@ -143,20 +192,36 @@ class Registration:
             load = float(self._load()) if self._load else math.nan
             problem = "the health check failed" if self._check and self._check() is False else ""
         except Exception as error:
-            return {"problem": f"{type(error).__name__}: {error}"[:MAX_PROBLEM].encode(errors="replace").decode()}
+            return {
+                "problem": f"{type(error).__name__}: {error}"[:MAX_PROBLEM]
+                .encode(errors="replace")
+                .decode()
+            }
         return {"problem": problem, "metrics": {"load": load} if math.isfinite(load) else {}}
 
     def _report(self) -> dict[str, Any]:
         at, measured = self._measured
-        late = {"problem": "the health check timed out"} if time.monotonic() > at + CHECK_TIMEOUT else {}
+        late = (
+            {"problem": "the health check timed out"}
+            if time.monotonic() > at + CHECK_TIMEOUT
+            else {}
+        )
         return {"steps": 0, "waiting": True, **measured, **late}
 
     def _sweep(self) -> None:
         """Delete the records of instances that were killed more than a day ago."""
         before = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
         for info in self._db.agents(self._service + "/"):
-            if info.version and info.version.schema == SCHEMA and info.version.created_at < before and not info.owner:
-                with contextlib.suppress(HawserError), self._db.agent(info.name).claim(timeout=0) as own:
+            if (
+                info.version
+                and info.version.schema == SCHEMA
+                and info.version.created_at < before
+                and not info.owner
+            ):
+                with (
+                    contextlib.suppress(HawserError),
+                    self._db.agent(info.name).claim(timeout=0) as own,
+                ):
                     own.delete()
 
 
@@ -171,7 +236,9 @@ class Service:
         self._last_error: HawserError | None = None
         self._refreshing: Future | None = None
         self._refreshed_at = -math.inf
-        self._ejected: dict[str, tuple[float, float]] = {}  # by name and fence: the end and the duration of the ejection
+        self._ejected: dict[
+            str, tuple[float, float]
+        ] = {}  # by name and fence: the end and the duration of the ejection
         self._calls: collections.Counter[str] = collections.Counter()
         self._times: collections.deque[float] = collections.deque(maxlen=20)
 
@@ -200,13 +267,19 @@ class Service:
         start = lambda instance: self._policy._start(functools.partial(function, instance))  # noqa: E731
         return cast("T", on_thread(self._policy._work(lambda end: self._attempt(start, key, end))))
 
-    def _attempt(self, start: Callable[[Instance], Future], key: str | None, end: float) -> Work[Any]:
+    def _attempt(
+        self, start: Callable[[Instance], Future], key: str | None, end: float
+    ) -> Work[Any]:
         """Try up to three instances. Start the next when one fails, or when one is slow and the call is idempotent."""
         instances = yield from self._list(end)
         policy, running = self._policy, dict[Future, tuple[Instance, float]]()
         tries, due = 0, -math.inf
-        command = shlex.join(["hawser", "agent", "claims", *(["--"] if self.name.startswith("-") else []), self.name])
-        failure: Exception = _NoInstance(f"service {self.name!r} has no registered instance; see: {command}")
+        command = shlex.join(
+            ["hawser", "agent", "claims", *(["--"] if self.name.startswith("-") else []), self.name]
+        )
+        failure: Exception = _NoInstance(
+            f"service {self.name!r} has no registered instance; see: {command}"
+        )
         try:
             while True:
                 for future in [future for future in running if future.done()]:
@@ -220,7 +293,9 @@ class Service:
                         failure, due = error, -math.inf
                     else:
                         self._ended(instance, is_healthy=True, took=time.monotonic() - began)
-                        end = min(end, began)  # instances that were called earlier count as too slow
+                        end = min(
+                            end, began
+                        )  # instances that were called earlier count as too slow
                         return result
                 left = policy._time_left(end)
                 may_ask = bool(instances) and tries < MAX_TRIES
@@ -247,21 +322,31 @@ class Service:
     def _pick(self, instances: list[Instance], key: str | None) -> Instance:
         with self._lock:
             healthy = [i for i in instances if i.health != "unhealthy"]
-            usable = [i for i in healthy if self._ejected.get(i.name + i._fence, (-math.inf, 0))[0] <= time.monotonic()]
+            usable = [
+                i
+                for i in healthy
+                if self._ejected.get(i.name + i._fence, (-math.inf, 0))[0] <= time.monotonic()
+            ]
             usable = usable or healthy or instances
             if key is None:
                 two = random.choices(usable, k=2)  # noqa: S311
-                chosen = min(two, key=lambda i: ((i.load + self._calls[i.name]) * 2**i._shed, i._shed))
+                chosen = min(
+                    two, key=lambda i: ((i.load + self._calls[i.name]) * 2**i._shed, i._shed)
+                )
             else:
                 chosen = max(usable, key=functools.partial(_weight, key))
             self._calls[chosen.name] += 1
             return chosen
 
-    def _ended(self, instance: Instance, *, is_healthy: bool | None, took: float | None = None) -> None:
+    def _ended(
+        self, instance: Instance, *, is_healthy: bool | None, took: float | None = None
+    ) -> None:
         """Record the end of a call. A failing instance is skipped for 1 s, then 2 s, doubling up to 30 s."""
         with self._lock:
             self._calls -= collections.Counter([instance.name])
-            until, pause = self._ejected.get(instance.name + instance._fence, (-math.inf, MIN_EJECTION / 2))
+            until, pause = self._ejected.get(
+                instance.name + instance._fence, (-math.inf, MIN_EJECTION / 2)
+            )
             if is_healthy:
                 self._ejected.pop(instance.name + instance._fence, None)
             elif is_healthy is False and until <= time.monotonic():
@@ -274,12 +359,18 @@ class Service:
         """Return the instances. Refresh a list that is older than a second, but wait only briefly for the refresh."""
         with self._lock:
             if not self._refreshing or (
-                self._refreshing.done() and (time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known)
+                self._refreshing.done()
+                and (time.monotonic() >= self._refreshed_at + REFRESH_INTERVAL or not self._known)
             ):
                 self._refreshing, self._refreshed_at = in_thread(self._refresh), time.monotonic()
             refreshing, deadline = self._refreshing, self._refreshed_at + REFRESH_WAIT
         while not refreshing.done() and (not self._known or time.monotonic() < deadline):
-            yield [refreshing], max(deadline - time.monotonic(), 0) if self._known else self._policy._time_left(end)
+            yield (
+                [refreshing],
+                max(deadline - time.monotonic(), 0)
+                if self._known
+                else self._policy._time_left(end),
+            )
         if self._known is None:
             refreshing.result()
             raise cast("HawserError", self._last_error)
@@ -290,12 +381,18 @@ class Service:
             instances = list(self._read())
         except HawserError as error:
             if self._known and not self._last_error:
-                log.warning("cannot list the instances of %r, using the previous list: %s", self.name, error)
+                log.warning(
+                    "cannot list the instances of %r, using the previous list: %s", self.name, error
+                )
             self._last_error = error
             return
         with self._lock:
             self._known, self._last_error = sorted(instances, key=lambda i: i.name), None
-            self._ejected = {i.name + i._fence: ejection for i in instances if (ejection := self._ejected.get(i.name + i._fence))}
+            self._ejected = {
+                i.name + i._fence: ejection
+                for i in instances
+                if (ejection := self._ejected.get(i.name + i._fence))
+            }
 
     def _read(self) -> Iterator[Instance]:
         """Yield the instances that own an agent of the service, with their records and health reports."""
@@ -307,18 +404,40 @@ class Service:
             segment, holders = holding["name"].split("/", prefix.count("/"))[-1], holding["holders"]
             if "/" in segment or not holders or holders[0]["ending"]:
                 continue
-            name, fence, report = unquote(segment), holders[0]["fence"], owner_reports.get(holding["name"], {})
+            name, fence, report = (
+                unquote(segment),
+                holders[0]["fence"],
+                owner_reports.get(holding["name"], {}),
+            )
             if instance := known.get((name, fence)) or self._locate(holding["name"], name, fence):
-                health = holders[0]["health"] if report.get("state", "unknown") == "unknown" else report["state"]
-                yield dataclasses.replace(instance, health=health, load=report.get("metrics", {}).get("load", instance.load))
+                health = (
+                    holders[0]["health"]
+                    if report.get("state", "unknown") == "unknown"
+                    else report["state"]
+                )
+                yield dataclasses.replace(
+                    instance,
+                    health=health,
+                    load=report.get("metrics", {}).get("load", instance.load),
+                )
 
     def _locate(self, agent: str, name: str, fence: str) -> Instance | None:
         """Load an instance from its record. Return None if this registration has no usable record."""
         with contextlib.suppress(NotFound, VersionGone, Corrupt, Invalid):
             version = self._db.call("GET", "agents/" + agent).json().get("version")
-            if version and version["schema"] == SCHEMA and version["epoch"] == int(fence) % (1 << 32):
+            if (
+                version
+                and version["schema"] == SCHEMA
+                and version["epoch"] == int(fence) % (1 << 32)
+            ):
                 record = self._db.agent(agent).load(version=version["version"], as_=_Record)
-                return Instance(name, record.address, record.labels, _fence=fence, _shed=min(max(record.shed, 0), MAX_SHED))
+                return Instance(
+                    name,
+                    record.address,
+                    record.labels,
+                    _fence=fence,
+                    _shed=min(max(record.shed, 0), MAX_SHED),
+                )
         return None
 
 
@@ -333,10 +452,15 @@ class AsyncService:
         """List the registered instances. See :meth:`Service.instances` for the result."""
         return await on_loop(self.sync._list(math.inf))
 
-    async def call(self, function: Callable[[Instance], Awaitable[T]], *, key: str | None = None) -> T:
+    async def call(
+        self, function: Callable[[Instance], Awaitable[T]], *, key: str | None = None
+    ) -> T:
         """Await a function with an instance, with failover. See :meth:`Service.call` for parameters, result and errors."""
         start = lambda instance: as_task(functools.partial(function, instance))  # noqa: E731
-        return cast("T", await on_loop(self.sync._policy._work(lambda end: self.sync._attempt(start, key, end))))
+        return cast(
+            "T",
+            await on_loop(self.sync._policy._work(lambda end: self.sync._attempt(start, key, end))),
+        )
 
 
 @dataclasses.dataclass
@@ -352,5 +476,7 @@ class _NoInstance(Unavailable):
 
 def _weight(key: str, instance: Instance) -> tuple[bool, int]:
     """Return the weight for rendezvous hashing. An instance that sheds load receives fewer keys."""
-    weight = int.from_bytes(hashlib.sha256(f"{instance.name}\0{key}".encode()).digest()[:8], "little")
+    weight = int.from_bytes(
+        hashlib.sha256(f"{instance.name}\0{key}".encode()).digest()[:8], "little"
+    )
     return weight % 2**instance._shed == 0, weight

@@ -14,7 +14,17 @@ import random
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from typing import Any, Generic, TypeVar, overload
 
-from .._base.errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .._base.errors import (
+    Conflict,
+    Corrupt,
+    EffectUnknown,
+    Fenced,
+    HawserError,
+    Invalid,
+    NotFound,
+    OwnershipLost,
+    VersionGone,
+)
 from .._base.errors import Done as Done
 from .._base.monotonic import now
 from .._base.scrub import scrub
@@ -187,7 +197,9 @@ class Turn(Generic[S]):
 
     def _voting(self) -> Voter:
         if not self._voter:
-            raise Invalid("no transaction can change this agent: pass prepare= to run(), or pass a function to wait()")
+            raise Invalid(
+                "no transaction can change this agent: pass prepare= to run(), or pass a function to wait()"
+            )
         return self._voter
 
     @contextlib.contextmanager
@@ -252,7 +264,9 @@ class Turn(Generic[S]):
             payload: The content of the answer.
         """
         if ANSWER_TO in question.labels:
-            self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
+            self._sent.append(
+                (question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id})
+            )
 
     def stream(self, value: Any) -> None:
         """Append a value to the agent's output stream. The call waits only if more than 1 MiB is unsent.
@@ -278,7 +292,9 @@ class Turn(Generic[S]):
 
     def _messages(self) -> Messages:
         """Return the messages that the next save consumes and sends."""
-        return Messages(self._questions.settle(self._consumed), list(self._sent), frozenset(self._created))
+        return Messages(
+            self._questions.settle(self._consumed), list(self._sent), frozenset(self._created)
+        )
 
     def _forget(self) -> None:
         """Clear the messages and questions after a save."""
@@ -357,7 +373,9 @@ class Turn(Generic[S]):
         Unless ``run`` has a ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
         """
         with self._effect():
-            return self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+            return self.agent.effect(
+                id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs
+            )
 
     @contextlib.contextmanager
     def _effect(self) -> Iterator[None]:
@@ -401,15 +419,28 @@ class Runner(Generic[S]):
         for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.run")
-        self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
+        self._agent, self._step, self._ttl, self._once, self._limit = (
+            db.agent(name),
+            step,
+            ttl,
+            once,
+            limit,
+        )
         self._transient, self._wait_for_resolution = transient, wait_for_resolution
         self._health = health or HealthMonitor(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
         self._steps, self._last_error = 0, ""
         self._initial, self._content_type = _state.encode(start)
-        self._state_schema, self._prepare = StateSchema(self._content_type, _state.kind_of(start), schema, check), prepare
-        self._unknown: UnknownFields | None = None  # None if the restored state had no unknown fields
-        self._restored: tuple[bytes, S] | None = None  # the restored state and its decoded form, until a step gets it
+        self._state_schema, self._prepare = (
+            StateSchema(self._content_type, _state.kind_of(start), schema, check),
+            prepare,
+        )
+        self._unknown: UnknownFields | None = (
+            None  # None if the restored state had no unknown fields
+        )
+        self._restored: tuple[bytes, S] | None = (
+            None  # the restored state and its decoded form, until a step gets it
+        )
         self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
@@ -424,7 +455,10 @@ class Runner(Generic[S]):
     async def _run(self) -> S:
         try:
             answer = self._agent._db.call("GET", "agents/" + self._agent.name)
-            self._since, self._generation = AgentInfo.of(answer.json()).head, _generation(answer.headers.get("Hawser-Seen"))
+            self._since, self._generation = (
+                AgentInfo.of(answer.json()).head,
+                _generation(answer.headers.get("Hawser-Seen")),
+            )
         except NotFound:
             self._since = 0
         while True:
@@ -441,7 +475,9 @@ class Runner(Generic[S]):
                 finally:
                     self._hold.release()
             except _Reclaim:
-                log.info("claiming agent %r again so that its effect can be resolved", self._agent.name)
+                log.info(
+                    "claiming agent %r again so that its effect can be resolved", self._agent.name
+                )
             except _Moved as moved:
                 if not self._stopped.is_set:
                     log.warning("waiting to claim the agent again: %s", moved)
@@ -453,7 +489,12 @@ class Runner(Generic[S]):
     def _report(self) -> dict[str, Any]:
         """Return the agent's health report, which `hawser agent health` shows."""
         waits_for = (self._hold.waits_for if self._hold else "") or self._last_error
-        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._health.report()}
+        return {
+            "steps": self._steps,
+            "waiting": bool(waits_for),
+            "waits_for": waits_for,
+            **self._health.report(),
+        }
 
     def stop(self) -> None:
         """Stop :meth:`run`: release the agent, or stop waiting for it."""
@@ -479,7 +520,13 @@ class Runner(Generic[S]):
         while True:
             await self._between_steps(own, None)
             save = functools.partial(self._save, own, labels={})
-            turn = Turn(own, self._state_for_step(own), save, self._limit, lambda: block(self._ensure_version(own)))
+            turn = Turn(
+                own,
+                self._state_for_step(own),
+                save,
+                self._limit,
+                lambda: block(self._ensure_version(own)),
+            )
             turn._voter = self._voter
             try:
                 with detector.stepping(is_retry=bool(self._last_error)):
@@ -490,7 +537,9 @@ class Runner(Generic[S]):
                 turn._stream.reset()
                 own.hold.progress(None)  # step_limit does not apply to the pause
                 if self._wait_for_resolution and (unknown := unknown_effect(error)):
-                    await self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
+                    await self._between_steps(
+                        own, functools.partial(self._await_resolution, own, unknown)
+                    )
                 elif self._transient(error):
                     await self._between_steps(own, functools.partial(self._back_off, error, own))
                 else:
@@ -507,7 +556,12 @@ class Runner(Generic[S]):
     def _check_cluster(self, own: Owned) -> None:
         """Refuse to restart the agent from its initial state if the local cluster was replaced by a new one."""
         generation = _generation(own.hold._seen)
-        if generation and self._generation not in (0, generation) and not own.head and own._db._transport.is_local:
+        if (
+            generation
+            and self._generation not in (0, generation)
+            and not own.head
+            and own._db._transport.is_local
+        ):
             raise HawserError(
                 f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no data without --data-dir); "
                 "restart the program to use the new cluster",
@@ -530,7 +584,9 @@ class Runner(Generic[S]):
             turn._stream.close()
             turn._voter = None
 
-    async def _between_steps(self, own: Owned, pause: Callable[[], Awaitable[object]] | None) -> None:
+    async def _between_steps(
+        self, own: Owned, pause: Callable[[], Awaitable[object]] | None
+    ) -> None:
         """Call ``pause`` while transactions may change the saved state."""
         if not self._voter:
             if pause:
@@ -557,7 +613,13 @@ class Runner(Generic[S]):
                 data = self._load(own, version)
             except (Corrupt, Invalid, VersionGone):
                 continue
-            log.error("rolling back agent %r from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
+            log.error(
+                "rolling back agent %r from version %d to %d: %s",
+                own.name,
+                newest.number,
+                version.number,
+                scrub(str(bad)),
+            )
             own.pin(newest.number)  # keep the unusable version for inspection
             own.head = newest.number
             own.rollback(version.number)
@@ -573,22 +635,35 @@ class Runner(Generic[S]):
         """
         data, unknown = self._read(own, version), UnknownFields(self._state_schema.kind)
         if version.schema != self._schema and version.schema not in self._migrations:
-            raise _foreign(own, version, f"has schema {version.schema!r}, and there is no migration from it to {self._schema!r}")
+            raise _foreign(
+                own,
+                version,
+                f"has schema {version.schema!r}, and there is no migration from it to {self._schema!r}",
+            )
         try:
             if version.schema != self._schema:
                 with blocking():
-                    data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
+                    data, _ = _state.encode(
+                        self._migrations[version.schema](_state.decode(data, version.content_type))
+                    )
             state = self._state_schema.decode(data)
         except Invalid as error:
-            raise _foreign(own, version, f"is intact, but this build cannot decode it: {error}") from error
+            raise _foreign(
+                own, version, f"is intact, but this build cannot decode it: {error}"
+            ) from error
         unknown.find(data, state)
         try:
             self._state_schema.verify(state)
         except Invalid as error:
             if unknown:
-                raise _foreign(own, version, f"has fields that this build does not know, and {error}") from error
+                raise _foreign(
+                    own, version, f"has fields that this build does not know, and {error}"
+                ) from error
             raise
-        self._unknown, self._restored = unknown or None, None if self._state_schema.check else (data, state)
+        self._unknown, self._restored = (
+            unknown or None,
+            None if self._state_schema.check else (data, state),
+        )
         return data
 
     def _read(self, own: Owned, version: Version) -> bytes:
@@ -612,14 +687,20 @@ class Runner(Generic[S]):
             return restored[1]
         is_plain = self._state_schema.kind is None and self._content_type == _state.JSON
         # A failed step may have left work running that still changes its items.
-        state: S = own._cache.decode(self._saved) if is_plain and not self._last_error else self._decode()
+        state: S = (
+            own._cache.decode(self._saved) if is_plain and not self._last_error else self._decode()
+        )
         if self._unknown is not None:
             self._unknown.find(self._saved, state)
         return state
 
     def _is_finished(self, newest: Version) -> bool:
         """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
-        return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
+        return (
+            FINISHED in newest.labels
+            and newest.origin is None
+            and (self._once or newest.number > self._since)
+        )
 
     async def _ensure_version(self, own: Owned) -> None:
         """Save the initial state as the first version, if the agent has none.
@@ -641,28 +722,42 @@ class Runner(Generic[S]):
         self._steps, self._last_error = self._steps + 1, ""
         turn._forget()
 
-    async def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
+    async def _write(
+        self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages
+    ) -> None:
         """Retry a save until it succeeds, fails permanently, or the claim is lost."""
         while True:
             try:
-                own._save_encoded(data, content_type, labels=labels, schema=self._schema, messages=messages)
+                own._save_encoded(
+                    data, content_type, labels=labels, schema=self._schema, messages=messages
+                )
             except Fenced as fenced:
                 raise _Moved(fenced.detail) from fenced
             except NotFound as error:
                 self._check(own)
-                others = [sent for sent in messages.send if ANSWERS not in sent[2] or sent[0] != error.agent]
+                others = [
+                    sent
+                    for sent in messages.send
+                    if ANSWERS not in sent[2] or sent[0] != error.agent
+                ]
                 if len(others) < len(messages.send):
-                    messages = dataclasses.replace(messages, send=others)  # drop the answers to an agent that no longer exists
+                    messages = dataclasses.replace(
+                        messages, send=others
+                    )  # drop the answers to an agent that no longer exists
                 elif error.agent and self._transient(error):
                     await self._back_off(error)
                 else:
                     raise
             except HawserError as error:
                 self._check(own)
-                if error.code == "wrong_generation":  # the claim belongs to an earlier generation of the cluster
+                if (
+                    error.code == "wrong_generation"
+                ):  # the claim belongs to an earlier generation of the cluster
                     raise _Moved(error.detail) from error
                 if isinstance(error, Conflict) and error.version and error.version.txn:
-                    own.hold._lose(f"version {error.head}, which a previous owner voted for, must be loaded first")
+                    own.hold._lose(
+                        f"version {error.head}, which a previous owner voted for, must be loaded first"
+                    )
                     self._check(own)
                 if error.retry == "never" and error.code != "txn_locked":
                     raise
@@ -676,7 +771,9 @@ class Runner(Generic[S]):
         when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
         message = scrub(str(error))  # the health report reaches signals and the webhook
         log.warning("agent %r will retry %s: %s", self._agent.name, when, message)
-        reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
+        reason = (
+            f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
+        )
         self._last_error = reason[:MAX_REASON] or type(error).__name__
         await self._sleep(max(self._next_pause(), requested), own)
 
@@ -687,10 +784,14 @@ class Runner(Generic[S]):
     async def _sleep(self, seconds: float, own: Owned | None) -> bool:
         """Wait, and report whether the time passed without a stop or the loss of the claim."""
         end, logged = now() + seconds, now()
-        while not await self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
+        while not await self._stopped.wait(max(min(end - now(), POLL), 0)) and not (
+            own and own.hold._reason
+        ):
             if now() >= end:
                 return True
-            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:  # `hawser agent run` treats a lack of output as a hang
+            if (
+                own and not own.hold.lease and now() - logged > MAX_BACKOFF
+            ):  # `hawser agent run` treats a lack of output as a hang
                 log.warning("agent %r will retry in %.0f s", own.name, end - now())
                 logged = now()
         return False

@@ -78,7 +78,11 @@ class ServeTurn(Turn[S]):
         """
         if isinstance(time, datetime.datetime):
             time = time.timestamp()
-        self._wake = None if time is None else millis(finite_seconds(time, "a datetime, seconds since 1970 or None"))
+        self._wake = (
+            None
+            if time is None
+            else millis(finite_seconds(time, "a datetime, seconds since 1970 or None"))
+        )
 
     def sleep_for(self, duration: datetime.timedelta | float) -> None:
         """Set the wake time relative to the cluster's clock. See :meth:`ServeTurn.sleep_until`.
@@ -115,19 +119,29 @@ class _DueAgent(Owned):
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant.own._db, grant.own.hold)
         self._unread = grant.messages
-        self._next_wake: Callable[[], float | None] = lambda: None  # returns the wake time that later messages wait for
+        self._next_wake: Callable[[], float | None] = lambda: (
+            None
+        )  # returns the wake time that later messages wait for
 
     async def _next_message(self, timeout: float | None) -> Message | None:
         message, wake = await super()._next_message(timeout), self._next_wake()
-        return message if timeout or not message or wake is None or _precedes(message, wake) else None
+        return (
+            message if timeout or not message or wake is None or _precedes(message, wake) else None
+        )
 
     async def _await_inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
-        return [message for message in self._unread if message.number > after] or await super()._await_inbox(after, wait)
+        return [
+            message for message in self._unread if message.number > after
+        ] or await super()._await_inbox(after, wait)
 
-    def _save_encoded(self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any) -> Version:
+    def _save_encoded(
+        self, data: bytes, content_type: str, *, messages: Messages = NO_MESSAGES, **options: Any
+    ) -> Version:
         version = super()._save_encoded(data, content_type, messages=messages, **options)
-        self._unread = [message for message in self._unread if message.number not in messages.consume]
+        self._unread = [
+            message for message in self._unread if message.number not in messages.consume
+        ]
         return version
 
     def _first_unread(self) -> Message | None:
@@ -137,7 +151,9 @@ class _DueAgent(Owned):
     async def _read_first(self) -> Message | None:
         """Read the inbox up to its oldest message that is not an answer, and return that message."""
         while not (first := self._first_unread()):
-            if not (page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)):
+            if not (
+                page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)
+            ):
                 break
             self._unread = self._unread + page
         return first
@@ -159,25 +175,46 @@ class DueRunner(Runner[S]):
         check: Callable[[Any], object] | None,
     ) -> None:
         grant.own = self._own = own = _DueAgent(grant)
-        health = HealthMonitor(own, failover=False, limit=limit)  # an agent has no standby, so only the limit ends a hang
+        health = HealthMonitor(
+            own, failover=False, limit=limit
+        )  # an agent has no standby, so only the limit ends a hang
         options: dict[str, Any] = {"check": check, "health": health}
-        super().__init__(own._db, own.name, step, start, own.hold.ttl, False, limit, lambda _: False, schema, migrations, **options)
+        super().__init__(
+            own._db,
+            own.name,
+            step,
+            start,
+            own.hold.ttl,
+            False,
+            limit,
+            lambda _: False,
+            schema,
+            migrations,
+            **options,
+        )
         self._grant, self._clock, self._hold = grant, own._db._clock, own.hold
         labels = grant.version.labels
         self._kept = {name: labels[name] for name in KEPT_LABELS if name in labels}
         self._wake = _number(labels.get(UNFINISHED, labels.get(WAKE)))
-        self._is_unfinished, self._is_in_message = UNFINISHED in labels, UNFINISHED_MESSAGE in labels
+        self._is_unfinished, self._is_in_message = (
+            UNFINISHED in labels,
+            UNFINISHED_MESSAGE in labels,
+        )
         self._without_slot = without_slot
         self._handled = -math.inf  # the last wake time that a step has handled under this claim
         # No unread message is older than this time. Such a grant shows that the inbox was empty after the wake time.
-        is_empty = grant.reason == "wake" and not (grant.failures or grant.may_have_messages or self._is_unfinished)
+        is_empty = grant.reason == "wake" and not (
+            grant.failures or grant.may_have_messages or self._is_unfinished
+        )
         self._empty_until = self._wake if is_empty and self._wake is not None else -math.inf
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
     async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
         """Run steps while the agent has work. Return the seconds to postpone the agent, or None. Raise the error of a step."""
         own, failures = self._own, self._grant.failures
-        if self._grant.reason == "expired" and failures > 1:  # a step that keeps hanging or crashing must not stay first in line
+        if (
+            self._grant.reason == "expired" and failures > 1
+        ):  # a step that keeps hanging or crashing must not stay first in line
             return retry_delay(failures - 2)
         own.hold._report = self._report
         self._health.monitor(own.hold)
@@ -212,22 +249,31 @@ class DueRunner(Runner[S]):
             return False
         if wake > 1000 * self._clock() and (not first or _precedes(first, wake)):
             return False
-        if self.retries:  # the step for the wake time is unfinished, or the last step has left its message unread
+        if (
+            self.retries
+        ):  # the step for the wake time is unfinished, or the last step has left its message unread
             return True
         if not first and wake > self._empty_until and self._kept.get(LISTEN) != "false":
             first = await self._own._read_first()
             self._empty_until = self._empty_until if first else wake
-        return not first or (wake > self._handled and not _precedes(first, wake))  # a wake time that never advances yields
+        return not first or (
+            wake > self._handled and not _precedes(first, wake)
+        )  # a wake time that never advances yields
 
     async def _take_turn(self, woke: bool, cause: Message | None) -> bool:
         """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step."""
         own = self._own
         turn: ServeTurn[S] = ServeTurn(
-            own, self._state_for_step(own), functools.partial(self._save_unfinished, self.retries + 1), self._limit
+            own,
+            self._state_for_step(own),
+            functools.partial(self._save_unfinished, self.retries + 1),
+            self._limit,
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         turn._questions.waiting = self._without_slot
-        turn._stream.drops_if_full = True  # a failed step would be repeated, with all of its calls, until the events expire
+        turn._stream.drops_if_full = (
+            True  # a failed step would be repeated, with all of its calls, until the events expire
+        )
         if woke and self._wake is not None:
             self._handled = self._wake
         pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
@@ -236,37 +282,66 @@ class DueRunner(Runner[S]):
             with self._health.pulse.stepping(is_retry=False):
                 done = await self._run_step(turn)
         finally:
-            turn._has_failed = True  # an effect that the step has left running must not set a deadline
-            own._next_wake = lambda: None  # breaks the reference cycle, so that the state is freed at once
+            turn._has_failed = (
+                True  # an effect that the step has left running must not set a deadline
+            )
+            own._next_wake = lambda: (
+                None
+            )  # breaks the reference cycle, so that the state is freed at once
             own.hold.progress(None)
         is_ignored = cause and cause is own._first_unread() and cause.number not in turn._consumed
         retries = self.retries + 1 if is_ignored else 0
-        await self._save(own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})})
+        await self._save(
+            own, turn, {**self._labels(turn._wake, retries), **({FINISHED: "true"} if done else {})}
+        )
         self._wake, self._is_unfinished, self.retries = turn._wake, False, retries
         return done
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
         """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
         wake = self._wake if turn._wake is None and turn.woke else turn._wake
-        labels = {UNFINISHED: "none" if wake is None else f"{wake:.0f}", **({} if turn.woke else {UNFINISHED_MESSAGE: "true"})}
+        labels = {
+            UNFINISHED: "none" if wake is None else f"{wake:.0f}",
+            **({} if turn.woke else {UNFINISHED_MESSAGE: "true"}),
+        }
         await self._save(self._own, turn, {**self._labels(0, retries), **labels})
 
     def _labels(self, wake: float | None, retries: int) -> dict[str, str]:
-        return {**self._kept, **({} if wake is None else {WAKE: f"{wake:.0f}"}), **({RETRIES: str(retries)} if retries else {})}
+        return {
+            **self._kept,
+            **({} if wake is None else {WAKE: f"{wake:.0f}"}),
+            **({RETRIES: str(retries)} if retries else {}),
+        }
 
     def _defer_message(self, number: int) -> float:
         """Return the delay for a message that a step did not receive. The delay ends at the wake time."""
-        log.warning("the step of agent %r did not receive message %d, and will run again later", self._own.name, number)
+        log.warning(
+            "the step of agent %r did not receive message %d, and will run again later",
+            self._own.name,
+            number,
+        )
         delay = retry_delay(self.retries - 1)
         return delay if self._wake is None else min(delay, self._wake / 1000 - self._clock())
 
     async def _drop_answers(self) -> None:
         """Consume late answers. No step receives them, so they would keep the agent due."""
-        if late := [message.number for message in self._own._unread if ANSWERS in message.labels][:MAX_CONSUMED]:
-            await self._write(self._own, self._saved, self._content_type, self._labels(self._wake, 0), Messages(late))
+        if late := [message.number for message in self._own._unread if ANSWERS in message.labels][
+            :MAX_CONSUMED
+        ]:
+            await self._write(
+                self._own,
+                self._saved,
+                self._content_type,
+                self._labels(self._wake, 0),
+                Messages(late),
+            )
 
     def _read(self, own: Owned, version: Version) -> bytes:
-        return self._grant.load(lambda data, _: data) if version.number == own.head else super()._read(own, version)
+        return (
+            self._grant.load(lambda data, _: data)
+            if version.number == own.head
+            else super()._read(own, version)
+        )
 
     async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
         raise error  # the agent waits in the queue instead, where it needs no thread

@@ -16,7 +16,17 @@ import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-from .._base.errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
+from .._base.errors import (
+    Aborted,
+    Conflict,
+    Fenced,
+    HawserError,
+    Invalid,
+    NotFound,
+    OutcomeUnknown,
+    OwnershipLost,
+    VoteNo,
+)
 from .._base.scrub import scrub
 from .._base.transient import is_transient
 from .._base.version import LAST_SAVE, Version, header_of, moment
@@ -69,13 +79,24 @@ Prepare = Callable[[Any, TxnRequest], Any]
 async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
-        raise Invalid(f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}")
-    parts = [{"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])} for name, payload in payloads.items()]
-    deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
+        raise Invalid(
+            f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}"
+        )
+    parts = [
+        {"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])}
+        for name, payload in payloads.items()
+    ]
+    deadline = moment(
+        db._transport.call("GET", "cluster").json()["machine_time"]
+    ) + datetime.timedelta(seconds=timeout)
     txn = secrets.token_hex(16)
     body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
     try:  # a retry at another node joins the same transaction; no attempt starts exactly at the deadline
-        decided = (await db._request("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout)).json()
+        decided = (
+            await db._request(
+                "POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout
+            )
+        ).json()
     except NotFound as error:
         raise NotFound(error.detail, retry="backoff") from None  # agents start at different times
     except HawserError as error:
@@ -83,7 +104,9 @@ async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) 
             raise _aborted(db, txn, error.detail) from None
         if error.retry == "never" and error.code != "request_expired":
             raise
-        raise OutcomeUnknown(f"transaction {txn} may have committed; check the states of its agents: {error.detail}") from error
+        raise OutcomeUnknown(
+            f"transaction {txn} may have committed; check the states of its agents: {error.detail}"
+        ) from error
     return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
 
 
@@ -92,11 +115,13 @@ def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
     votes = []
     with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline
         votes = db.call("GET", "transactions/" + txn).json()["participants"]
-    against = [vote for vote in votes if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)]
+    against = [
+        vote
+        for vote in votes
+        if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)
+    ]
     if not against:
-        hint = (
-            "An owner votes only if it runs with prepare=. It votes between steps, and in turn.wait, turn.receive and turn.transact"
-        )
+        hint = "An owner votes only if it runs with prepare=. It votes between steps, and in turn.wait, turn.receive and turn.transact"
         return Aborted(f"{detail}. {hint}", retry="backoff")
     error = Aborted(detail)
     error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
@@ -112,15 +137,31 @@ class Voter:
     """
 
     def __init__(
-        self, own: Owned, saved: bytes, state_schema: StateSchema, prepare: Prepare, unknown: UnknownFields | None = None
+        self,
+        own: Owned,
+        saved: bytes,
+        state_schema: StateSchema,
+        prepare: Prepare,
+        unknown: UnknownFields | None = None,
     ) -> None:
-        self._own, self._state_schema, self._prepare, self._unknown = own, state_schema, prepare, unknown
+        self._own, self._state_schema, self._prepare, self._unknown = (
+            own,
+            state_schema,
+            prepare,
+            unknown,
+        )
         self.saved = saved
         """The state of the newest version."""
-        self._unsaved = saved  # the state of the waiting step, with the changes of transactions applied
+        self._unsaved = (
+            saved  # the state of the waiting step, with the changes of transactions applied
+        )
         self._before: bytes | None = None  # that state when the step began to wait
-        self._is_operand = False  # the step may add the wait's result to a value that it read before the wait
-        self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
+        self._is_operand = (
+            False  # the step may add the wait's result to a value that it read before the wait
+        )
+        self._unread: tuple[bytes, bytes] | None = (
+            None  # the state before and after such a wait, until the step reads it
+        )
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
         own.hold._on_end += [self._changed.notify, self._interrupt.abort]
@@ -159,8 +200,13 @@ class Voter:
         """Block transactions, and return the step's state with their changes applied."""
         await self.close()
         if self._before is not None and self._unsaved != self._before:
-            if self._encode(state) != self._before:  # if the step catches this error, it is raised again before any save
-                raise HawserError("the step and a transaction both changed the state while the step was waiting", retry="backoff")
+            if (
+                self._encode(state) != self._before
+            ):  # if the step catches this error, it is raised again before any save
+                raise HawserError(
+                    "the step and a transaction both changed the state while the step was waiting",
+                    retry="backoff",
+                )
             state = _patch(state, self._state_schema.decode(self._unsaved))
             if self._unknown is not None:
                 self._unknown.find(self._unsaved, state)
@@ -171,7 +217,12 @@ class Voter:
     def read(self, state: Any) -> None:
         """Fail a step that has changed a transaction's value without reading it, as ``turn.state["n"] += turn.wait(f)`` does."""
         if unread := self._unread:
-            if _overwrites(*(_state.decode(data, self._state_schema.content_type) for data in (*unread, _state.encode(state)[0]))):
+            if _overwrites(
+                *(
+                    _state.decode(data, self._state_schema.content_type)
+                    for data in (*unread, _state.encode(state)[0])
+                )
+            ):
                 raise HawserError(OVERWRITTEN, retry="backoff")
             self._unread = None
 
@@ -234,7 +285,11 @@ class Voter:
         own.check()
         try:
             answer = await own._db._request(
-                "GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait, interrupt=self._interrupt
+                "GET",
+                "votes/" + own.name,
+                query={"wait_ms": int(1000 * wait)},
+                wait=wait,
+                interrupt=self._interrupt,
             )
         except HawserError:
             own.check()  # the end of the claim interrupts the request
@@ -253,7 +308,9 @@ class Voter:
         await self._await(lambda: self._is_open)
         duties = await self._poll_requests(0)  # the step may have outlasted the transaction
         if duties["head"] > self._own.head:
-            raise OwnershipLost(f"version {duties['head']}, which a previous owner voted for, must be loaded first")
+            raise OwnershipLost(
+                f"version {duties['head']}, which a previous owner voted for, must be loaded first"
+            )
         if duties.get("turn"):
             with blocking():  # prepare and the decision may depend on other agents of this process
                 self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
@@ -266,7 +323,9 @@ class Voter:
         result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
-            raise TypeError(f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
+            raise TypeError(
+                f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no"
+            )
         state = state if result is None else result
         data = unknown.add(_state.encode(state)[0], state)
         self._state_schema.verify(self._state_schema.decode(data))
@@ -282,9 +341,20 @@ class Voter:
                 if is_transient(error):
                     raise
                 log.exception("agent %r votes no because prepare failed", self._own.name)
-            reason = str(error) if isinstance(error, VoteNo) else f"prepare failed with {type(error).__name__}"
-            text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MAX_REASON].decode(errors="ignore").strip()
-            self._cast("POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode())
+            reason = (
+                str(error)
+                if isinstance(error, VoteNo)
+                else f"prepare failed with {type(error).__name__}"
+            )
+            text = (
+                "".join(c if c.isprintable() else " " for c in reason)
+                .encode()[:MAX_REASON]
+                .decode(errors="ignore")
+                .strip()
+            )
+            self._cast(
+                "POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode()
+            )
             return
         self._vote_yes(request, saved)
         if self._settle(request):
@@ -292,27 +362,45 @@ class Voter:
 
     def _vote_yes(self, request: TxnRequest, state: bytes) -> None:
         own = self._own
-        headers = {"Content-Type": self._state_schema.content_type, "Hawser-Instance": own._db.instance, **own._condition()}
+        headers = {
+            "Content-Type": self._state_schema.content_type,
+            "Hawser-Instance": own._db.instance,
+            **own._condition(),
+        }
         headers |= {
             "Idempotency-Key": secrets.token_hex(16),
             **({"Hawser-Schema": self._state_schema.schema} if self._state_schema.schema else {}),
         }
         try:
-            self._cast("PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state)
+            self._cast(
+                "PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state
+            )
         except Invalid:  # a node of an earlier release accepts no label
             self._cast("PUT", request, headers, state)
 
-    def _cast(self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes) -> None:
+    def _cast(
+        self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes
+    ) -> None:
         """Retry a vote until a node accepts it or rejects it as too late."""
         own = self._own
         while True:
             try:
                 all_headers = {**headers, **own._fence()}
                 own._db.call(
-                    method, "votes/" + own.name, query={"txn": request.id}, headers=all_headers, body=body, write=method == "PUT"
+                    method,
+                    "votes/" + own.name,
+                    query={"txn": request.id},
+                    headers=all_headers,
+                    body=body,
+                    write=method == "PUT",
                 )
             except HawserError as error:
-                if isinstance(error, Conflict) or error.code in ("refused", "not_found", "request_mismatch", "request_expired"):
+                if isinstance(error, Conflict) or error.code in (
+                    "refused",
+                    "not_found",
+                    "request_mismatch",
+                    "request_expired",
+                ):
                     return
                 if error.retry == "never" and error.code not in ("txn_locked", "storage_full"):
                     raise
@@ -347,7 +435,10 @@ class Voter:
 
     def _is_undecided(self, txn: str) -> bool:
         try:
-            return self._own._db.call("GET", "transactions/" + txn).json()["state"] in ("PENDING", "PREPARED")
+            return self._own._db.call("GET", "transactions/" + txn).json()["state"] in (
+                "PENDING",
+                "PREPARED",
+            )
         except NotFound:
             return False
 
@@ -355,7 +446,10 @@ class Voter:
 def _overwrites(before: Any, after: Any, now: Any) -> bool:
     """Report whether a number or text that a transaction has changed was changed again. Lists are changed in place."""
     if all(isinstance(value, dict) for value in (before, after, now)):
-        return any(_overwrites(before[key], after[key], now[key]) for key in before.keys() & after.keys() & now.keys())
+        return any(
+            _overwrites(before[key], after[key], now[key])
+            for key in before.keys() & after.keys() & now.keys()
+        )
     return not isinstance(after, (dict, list)) and before != after != now
 
 
@@ -370,7 +464,11 @@ def _patch(old: Any, new: Any) -> Any:
         old.clear()
         old.update(items)
     elif _state.kind_of(old):
-        for name in [field.name for field in dataclasses.fields(old)] if dataclasses.is_dataclass(old) else vars(new):
+        for name in (
+            [field.name for field in dataclasses.fields(old)]
+            if dataclasses.is_dataclass(old)
+            else vars(new)
+        ):
             object.__setattr__(old, name, _patch(getattr(old, name, None), getattr(new, name)))
     else:
         return new

@@ -59,18 +59,27 @@ class Worker:
                 raise TypeError(f"{what} is a coroutine function; use AsyncHawser.serve")
         if not isinstance(concurrency, int) or concurrency < 1:
             raise Invalid(f"concurrency must be a whole number of at least 1, not {concurrency!r}")
-        if (limit := options["limit"]) is not None and not (isinstance(limit, int | float) and limit > 0):
+        if (limit := options["limit"]) is not None and not (
+            isinstance(limit, int | float) and limit > 0
+        ):
             raise Invalid(f"step_limit must be a number of seconds above 0, or None, not {limit!r}")
         grace = checked_grace(grace)
         _state.encode(options["start"])
         prefix = checked_prefix(prefix)
-        self._step, self._concurrency, self._grace, self._options = step, concurrency, grace, options
+        self._step, self._concurrency, self._grace, self._options = (
+            step,
+            concurrency,
+            grace,
+            options,
+        )
         self._ttl, self._is_scheduled = ttl, is_scheduled
         self._claims = ClaimLoop(Claimer(db, prefix, ttl, serve=True))
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
-        self._asking = collections.Counter[Grant]()  # the open questions of each step that waits for an answer
+        self._asking = collections.Counter[
+            Grant
+        ]()  # the open questions of each step that waits for an answer
 
     def run(self, should_stop: Callable[[], bool]) -> None:
         """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
@@ -95,7 +104,9 @@ class Worker:
         running = self._claims.grants()
         for grant in running:
             grant.own.hold._lose("serve has stopped")
-        release_all(running, 2 * self._ttl, is_scheduled=self._is_scheduled)  # the remaining claims have expired by then
+        release_all(
+            running, 2 * self._ttl, is_scheduled=self._is_scheduled
+        )  # the remaining claims have expired by then
 
     def _offer(self) -> Offer:
         running = self._claims.running
@@ -109,8 +120,12 @@ class Worker:
         The step then continues without waiting for a slot: it may hold a lock that the other steps need.
         """
         with self._changed:
-            if grant not in self._asking and len(self._asking) >= (limit := max(MAX_ASKING, self._concurrency)):
-                raise Unavailable(f"{limit} steps of this worker already wait for answers; a retry of the step gets its answer")
+            if grant not in self._asking and len(self._asking) >= (
+                limit := max(MAX_ASKING, self._concurrency)
+            ):
+                raise Unavailable(
+                    f"{limit} steps of this worker already wait for answers; a retry of the step gets its answer"
+                )
             self._asking[grant] += 1
             self._changed.notify_all()
         try:
@@ -126,12 +141,18 @@ class Worker:
         own = grant.own
         own.hold._log_loss = lambda reason: self._on_loss(grant, reason)
         with self._changed:
-            is_declined = sum(other.own.name == own.name for other in self._stuck) >= MAX_STUCK_PER_AGENT
+            is_declined = (
+                sum(other.own.name == own.name for other in self._stuck) >= MAX_STUCK_PER_AGENT
+            )
         if not (is_declined or own.hold._reason):
             spawn(self._serve(grant), "hawserdb call", is_scheduled=self._is_scheduled)
             return
         if is_declined:
-            log.error("agent %r has %d steps that hang in this process; restart the process", own.name, MAX_STUCK_PER_AGENT)
+            log.error(
+                "agent %r has %d steps that hang in this process; restart the process",
+                own.name,
+                MAX_STUCK_PER_AGENT,
+            )
             postpone(own, MAX_DELAY)
         self._finish(grant)
 
@@ -161,7 +182,9 @@ class Worker:
         """Return the seconds to postpone the agent, or None."""
         runner = None
         try:
-            runner = DueRunner(grant, self._step, lambda: self._without_slot(grant), **self._options)
+            runner = DueRunner(
+                grant, self._step, lambda: self._without_slot(grant), **self._options
+            )
             return await runner.serve(lambda: self._claims.is_stopped)
         except BaseException as error:  # not even sys.exit() in a step may stop the other agents
             if grant.own.hold._reason:
@@ -170,5 +193,11 @@ class Worker:
             is_outage = isinstance(error, Exception) and is_transient(error)
             delay = max(delay, retry_after(error)) if isinstance(error, Exception) else delay
             reason = scrub(f"{type(error).__name__}: {error}")
-            log.warning("agent %r will retry in %.1f s: %s", grant.own.name, delay, reason, exc_info=not is_outage)
+            log.warning(
+                "agent %r will retry in %.1f s: %s",
+                grant.own.name,
+                delay,
+                reason,
+                exc_info=not is_outage,
+            )
             return delay

@@ -22,10 +22,16 @@ class Cron:
 
     def __init__(self, expression: str, zone: datetime.tzinfo | None = UTC) -> None:
         """Raise Invalid for a bad expression or zone, and ImportError without the extra ``cron``."""
-        if len(expression.split()) != 5:  # other programs disagree on whether a sixth field is the second or the year
-            raise Invalid(f"cron expression {expression!r} must have five fields: minute, hour, day, month and weekday")
+        if (
+            len(expression.split()) != 5
+        ):  # other programs disagree on whether a sixth field is the second or the year
+            raise Invalid(
+                f"cron expression {expression!r} must have five fields: minute, hour, day, month and weekday"
+            )
         if not isinstance(zone, zoneinfo.ZoneInfo | datetime.timezone):
-            raise Invalid(f"the time zone of a cron expression must be a ZoneInfo or a datetime.timezone, not {zone!r}")
+            raise Invalid(
+                f"the time zone of a cron expression must be a ZoneInfo or a datetime.timezone, not {zone!r}"
+            )
         with extra("cron"):
             import cronsim
         self._expression, self._zone, self._times = expression, zone, cronsim.CronSim
@@ -42,10 +48,18 @@ class Cron:
             fixed_times = self._times(self._expression, moment.astimezone(self._zone))
             return self._first_after(moment, (local.astimezone(UTC) for local in fixed_times))
         # If the clock is set back soon, the next time may have an earlier reading than the moment has.
-        offsets = {time.astimezone(self._zone).utcoffset() or datetime.timedelta() for time in (moment, moment + DAY)}
-        return min(self._first_after(moment, self._clock_times(moment.replace(tzinfo=None) + offset)) for offset in offsets)
+        offsets = {
+            time.astimezone(self._zone).utcoffset() or datetime.timedelta()
+            for time in (moment, moment + DAY)
+        }
+        return min(
+            self._first_after(moment, self._clock_times(moment.replace(tzinfo=None) + offset))
+            for offset in offsets
+        )
 
-    def _first_after(self, moment: datetime.datetime, times: Iterable[datetime.datetime]) -> datetime.datetime:
+    def _first_after(
+        self, moment: datetime.datetime, times: Iterable[datetime.datetime]
+    ) -> datetime.datetime:
         for time in times:
             if time > moment:  # during a repeated hour, the first times may be in its first pass
                 return time
@@ -67,5 +81,9 @@ class Cron:
         """Return the last time that is not after a moment, or else the beginning of 1970."""
         # cronsim's reverse iteration omits a time that daylight saving time has moved, so search with after.
         seconds = range(int(moment.timestamp()) + 1)
-        found = bisect.bisect_right(seconds, moment, key=lambda second: self.after(datetime.datetime.fromtimestamp(second, UTC)))
+        found = bisect.bisect_right(
+            seconds,
+            moment,
+            key=lambda second: self.after(datetime.datetime.fromtimestamp(second, UTC)),
+        )
         return datetime.datetime.fromtimestamp(found, UTC)

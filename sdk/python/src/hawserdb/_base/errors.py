@@ -190,8 +190,14 @@ def from_problem(problem: Mapping[str, Any]) -> HawserError:
     """Convert a node's problem document to an exception."""
     code = str(problem["code"])
     detail = str(problem.get("detail") or problem.get("title") or code)
-    error = _BY_CODE.get(code, HawserError)(detail, code=code, retry=str(problem.get("retry", "never")))
-    if reason := problem["reason_code"] if "reason_code" in problem else old_texts.reason_code(code, detail):
+    error = _BY_CODE.get(code, HawserError)(
+        detail, code=code, retry=str(problem.get("retry", "never"))
+    )
+    if (
+        reason := problem["reason_code"]
+        if "reason_code" in problem
+        else old_texts.reason_code(code, detail)
+    ):
         error.reason_code = str(reason)
     if isinstance(error, Conflict):
         error.head = int(problem.get("head") or 0)

@@ -22,9 +22,7 @@ def extra(name: str) -> Iterator[None]:
     except UnsupportedRelease:
         raise
     except ImportError as error:
-        error.msg = (
-            f"{error.msg}. This module requires {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
-        )
+        error.msg = f"{error.msg}. This module requires {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
         raise
 
 
@@ -35,4 +33,9 @@ def _requirements(name: str) -> str:
     except importlib.metadata.PackageNotFoundError:  # the package runs from a source tree
         requirements = []
     parts = [requirement.partition(";") for requirement in requirements]
-    return " and ".join(what.strip() for what, _, when in parts if name in when.replace('"', "'").split("'")) or name
+    return (
+        " and ".join(
+            what.strip() for what, _, when in parts if name in when.replace('"', "'").split("'")
+        )
+        or name
+    )

@@ -55,7 +55,11 @@ def find_class(name: str) -> type | None:
     qualified = name.partition(":")[2]
     found = exported(name)
     for candidate in itertools.chain(_visible(qualified), [found], _all_classes()):
-        if isinstance(candidate, type) and candidate.__qualname__ == qualified and name_of(candidate) == name:
+        if (
+            isinstance(candidate, type)
+            and candidate.__qualname__ == qualified
+            and name_of(candidate) == name
+        ):
             return candidate
     return found if isinstance(found, type) else None
 
@@ -68,9 +72,16 @@ def find_moved_classes(name: str) -> list[type]:
     module, _, qualified = name.partition(":")
     classes: dict[str, type] = {}
     for cls in _all_classes():
-        if cls.__qualname__ == qualified and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names:
+        if (
+            cls.__qualname__ == qualified
+            and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names
+        ):
             classes.setdefault(name_of(cls), cls)
-    return [] if not classes or defines(module, qualified.partition(".")[0]) else list(classes.values())
+    return (
+        []
+        if not classes or defines(module, qualified.partition(".")[0])
+        else list(classes.values())
+    )
 
 
 def _visible(qualified: str) -> Iterator[object]:
@@ -85,7 +96,9 @@ def _visible(qualified: str) -> Iterator[object]:
 def exported(name: str) -> object:
     """Return the attribute of a loaded module that a name refers to. A module's __getattr__ is not called: it may import."""
     module, _, qualified = name.partition(":")
-    value: object = sys.modules.get(next((script for script in SCRIPT if module_of(script) == module), module))
+    value: object = sys.modules.get(
+        next((script for script in SCRIPT if module_of(script) == module), module)
+    )
     for part in qualified.split("."):
         value = getattr(value, "__dict__", {}).get(part)
     return value
@@ -110,10 +123,16 @@ def defines(module: str, name: str) -> bool:
     with contextlib.suppress(ImportError, OSError, ValueError):
         spec = importlib.util.find_spec(first)  # imports nothing for a top-level name
         for part in rest:
-            spec = spec and importlib.machinery.PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
+            spec = spec and importlib.machinery.PathFinder.find_spec(
+                part, list(spec.submodule_search_locations or ())
+            )
         if spec and spec.origin:
             if not spec.origin.endswith(".py"):
                 return True
             source = pathlib.Path(spec.origin).read_text(encoding="utf-8", errors="replace")
-            return bool(re.search(rf"(?m)\b(?:class|def) +{re.escape(name)}\b|^{re.escape(name)} *=.*\(", source))
+            return bool(
+                re.search(
+                    rf"(?m)\b(?:class|def) +{re.escape(name)}\b|^{re.escape(name)} *=.*\(", source
+                )
+            )
     return False

@@ -21,7 +21,9 @@ _FAILED = "The run has failed: "
 
 def reason_code(code: str, detail: str) -> str:
     """Return the reason code of an old node's error if this package acts on it, or an empty string."""
-    return next((reason for known, text, reason in _REASONS if known == code and text in detail), "")
+    return next(
+        (reason for known, text, reason in _REASONS if known == code and text in detail), ""
+    )
 
 
 def question_kind(question: str, record: Mapping[str, Any]) -> str:

@@ -12,7 +12,9 @@ import time
 from collections.abc import Mapping
 
 MAX_RETRY_AFTER = 3600.0  # seconds; Go and TypeScript have the same limit
-NUMBER = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*(?:,|$)")  # repeated headers are joined with commas
+NUMBER = re.compile(
+    r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*(?:,|$)"
+)  # repeated headers are joined with commas
 
 
 def delay_in(headers: Mapping[str, str]) -> float | None:
@@ -25,11 +27,17 @@ def delay_in(headers: Mapping[str, str]) -> float | None:
     Returns:
         Seconds, at most one hour, or None if the headers request no valid delay.
     """
-    for name, per_second in (("retry-after-ms", 1000), ("grpc-retry-pushback-ms", 1000), ("retry-after", 1)):
+    for name, per_second in (
+        ("retry-after-ms", 1000),
+        ("grpc-retry-pushback-ms", 1000),
+        ("retry-after", 1),
+    ):
         if (delay := to_seconds(headers.get(name, ""), per_second)) is not None:
             return delay
     with contextlib.suppress(ValueError, OverflowError, IndexError):
-        if date := email.utils.parsedate_tz(headers.get("retry-after", "")):  # a date without a zone is in UTC
+        if date := email.utils.parsedate_tz(
+            headers.get("retry-after", "")
+        ):  # a date without a zone is in UTC
             return min(max(email.utils.mktime_tz(date) - time.time(), 0.0), MAX_RETRY_AFTER)
     return None
 

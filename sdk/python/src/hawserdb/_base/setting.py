@@ -13,7 +13,9 @@ import re
 
 from .errors import Invalid
 
-MARKS = "\ufeff\ufffd\udcff\udcfe"  # a byte order mark, and that of UTF-16 when it is decoded as UTF-8
+MARKS = (
+    "\ufeff\ufffd\udcff\udcfe"  # a byte order mark, and that of UTF-16 when it is decoded as UTF-8
+)
 QUOTED_LINE = re.compile(r"""("[^"]*"|'[^']*')\s*(?:[#;].*)?""")
 COMMENT = re.compile(r"(?:^|\s)[#;].*")
 TOKEN = re.compile(r"[!#-&(-~]*")  # visible ASCII except quotes
@@ -46,7 +48,9 @@ def parse_token(text: str | bytes, source: str) -> str:
     """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
     token = clean(decode(text) if isinstance(text, bytes) else text)
     if BEARER.match(token):
-        raise Invalid(f'{source} must contain exactly one token: remove "Bearer" and everything before it')
+        raise Invalid(
+            f'{source} must contain exactly one token: remove "Bearer" and everything before it'
+        )
     if not TOKEN.fullmatch(token):
         raise Invalid(
             f"{source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters"
@@ -60,8 +64,12 @@ def parse_addresses(text: str) -> str:
     items = (item.strip("\"'") for item in re.split(r"[\s,]+", text))
     addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
     may_hold_secret = "@" in text or "?" in text or SECRET.search(text)
-    if may_hold_secret and any(not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses):
-        raise Invalid("invalid address (not shown, because it may contain a secret): expected http://HOST:PORT")
+    if may_hold_secret and any(
+        not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses
+    ):
+        raise Invalid(
+            "invalid address (not shown, because it may contain a secret): expected http://HOST:PORT"
+        )
     return ",".join(addresses)
 
 

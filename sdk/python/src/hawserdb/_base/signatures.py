@@ -22,14 +22,20 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
     name becomes a ``ForwardRef``. The other errors are those of ``inspect.signature``.
     """
     if sys.version_info >= (3, 14):
-        return inspect.signature(function, follow_wrapped=follow_wrapped, annotation_format=annotationlib.Format.FORWARDREF)
+        return inspect.signature(
+            function,
+            follow_wrapped=follow_wrapped,
+            annotation_format=annotationlib.Format.FORWARDREF,
+        )
     return inspect.signature(function, follow_wrapped=follow_wrapped)
 
 
 def hints_of(cls: type, local_names: dict[str, Any] | None = None) -> dict[str, Any]:
     """Return the types of a class's fields. From Python 3.14 on, a name that exists only for type checkers is a ``ForwardRef``."""
     if sys.version_info >= (3, 14):
-        return typing.get_type_hints(cls, localns=local_names, format=annotationlib.Format.FORWARDREF)
+        return typing.get_type_hints(
+            cls, localns=local_names, format=annotationlib.Format.FORWARDREF
+        )
     return typing.get_type_hints(cls, localns=local_names)
 
 

@@ -12,7 +12,9 @@ from urllib.parse import quote
 
 from .errors import Invalid
 
-_MAX_BYTES = 8 << 10  # more than any valid tags; a node rejects a much larger header without naming the cause
+_MAX_BYTES = (
+    8 << 10
+)  # more than any valid tags; a node rejects a much larger header without naming the cause
 
 
 def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
@@ -25,9 +27,13 @@ def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
             raise TypeError(f"a tag must be a string, such as 'user=anna', not {tag!r}")
         if not tag or tag.encode(errors="replace").decode() != tag:
             raise Invalid(f"tag {tag!r} is empty or is not valid Unicode")
-    found = tuple(dict.fromkeys(map(str.__str__, found)))  # the value of an enum member, not its name
+    found = tuple(
+        dict.fromkeys(map(str.__str__, found))
+    )  # the value of an enum member, not its name
     if (size := len("".join(found).encode())) > _MAX_BYTES:
-        raise Invalid(f"the tags have {size} bytes; the limit is 16 tags per agent and 4 per query, of 117 bytes each")
+        raise Invalid(
+            f"the tags have {size} bytes; the limit is 16 tags per agent and 4 per query, of 117 bytes each"
+        )
     return found
 
 
@@ -51,7 +57,9 @@ class Tagging:
     def of(cls, tags: Iterable[str] | None, order: int | None = None) -> Tagging | None:
         """Check the arguments of a save. Return None if the save keeps the agent's tags."""
         if order is not None and (isinstance(order, bool) or not isinstance(order, int)):
-            raise TypeError(f"order must be an integer, such as time.time_ns() // 1000, not {order!r}")
+            raise TypeError(
+                f"order must be an integer, such as time.time_ns() // 1000, not {order!r}"
+            )
         if tags is None and order is not None:
             raise Invalid("the save has an order but no tags; pass the agent's tags with the order")
         return None if tags is None else cls(checked_tags(tags), order)
@@ -64,4 +72,6 @@ class Tagging:
 
     def fields(self) -> dict[str, Any]:
         """Return the JSON fields of one part of a multi-agent save."""
-        return {"tags": self.tags} if self.order is None else {"tags": self.tags, "order": self.order}
+        return (
+            {"tags": self.tags} if self.order is None else {"tags": self.tags, "order": self.order}
+        )

@@ -31,15 +31,39 @@ CLASSES = {
     *("TimeoutError", "ProtocolError"),  # urllib3
     *("TimeoutException", "NetworkError", "RemoteProtocolError"),  # httpx
     *("ClientConnectionError", "ClientPayloadError"),  # aiohttp
-    *("APIConnectionError", "ReadTimeoutError", "ConnectionClosedError"),  # the SDKs of OpenAI, Anthropic and AWS
+    *(
+        "APIConnectionError",
+        "ReadTimeoutError",
+        "ConnectionClosedError",
+    ),  # the SDKs of OpenAI, Anthropic and AWS
 }
 GRPC = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "ABORTED")
 # The codes and types that model APIs put into an error body. An error inside a stream has no other status.
 KINDS = {
-    **dict.fromkeys(("invalid_request_error", "context_length_exceeded", "authentication_error", "permission_error"), 400),
+    **dict.fromkeys(
+        (
+            "invalid_request_error",
+            "context_length_exceeded",
+            "authentication_error",
+            "permission_error",
+        ),
+        400,
+    ),
     **dict.fromkeys(("not_found_error", "request_too_large"), 400),
-    **dict.fromkeys(("rate_limit_error", "rate_limit_exceeded", "too_many_requests", "insufficient_quota", "billing_error"), 429),
-    **dict.fromkeys(("api_error", "server_error", "internal_error", "internal_server_error", "timeout_error"), 500),
+    **dict.fromkeys(
+        (
+            "rate_limit_error",
+            "rate_limit_exceeded",
+            "too_many_requests",
+            "insufficient_quota",
+            "billing_error",
+        ),
+        429,
+    ),
+    **dict.fromkeys(
+        ("api_error", "server_error", "internal_error", "internal_server_error", "timeout_error"),
+        500,
+    ),
     **dict.fromkeys(("overloaded", "overloaded_error", "server_is_overloaded", "slow_down"), 503),
     **dict.fromkeys(("service_unavailable", "service_unavailable_error"), 503),
     "ThrottlingException": 429,
@@ -55,7 +79,9 @@ PHRASES = re.compile(
 )
 MAX_CAUSES = 20
 MAX_TEXT = 20_000  # characters of an error message that are searched
-RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")  # Google's RetryInfo
+RETRY_DELAY = re.compile(
+    r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)"
+)  # Google's RetryInfo
 
 
 def is_transient(error: BaseException) -> bool:
@@ -79,7 +105,9 @@ def verdict(error: BaseException) -> bool | None:
         if isinstance(cause, HawserError):
             return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
         if isinstance(members := field(cause, "exceptions"), tuple) and members:  # a task group
-            return all(isinstance(member, BaseException) and is_transient(member) for member in members)
+            return all(
+                isinstance(member, BaseException) and is_transient(member) for member in members
+            )
         status = status_of(cause)
         if status == 413:  # the cause may be the same response with the status 429
             return False
@@ -114,15 +142,28 @@ def retry_after(error: BaseException) -> float:
             delay = to_seconds(info[1] or info[2])
         if delay:
             return delay
-        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES:  # a task group
-            errors.extend(e for member in members[:MAX_CAUSES] if isinstance(member, BaseException) for e in causes(member))
+        if (
+            isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES
+        ):  # a task group
+            errors.extend(
+                e
+                for member in members[:MAX_CAUSES]
+                if isinstance(member, BaseException)
+                for e in causes(member)
+            )
     return 0.0
 
 
 def _headers(error: BaseException) -> dict[str, str]:
     """Return the response headers or gRPC trailers in one error, with names in lower case."""
     result: dict[str, str] = {}
-    for path in ("response.headers", "headers", "response.ResponseMetadata.HTTPHeaders", "resp", "trailing_metadata"):
+    for path in (
+        "response.headers",
+        "headers",
+        "response.ResponseMetadata.HTTPHeaders",
+        "resp",
+        "trailing_metadata",
+    ):
         with contextlib.suppress(Exception):  # the attribute can be any object
             headers = field(error, *path.split("."))
             for name, value in headers() if path == "trailing_metadata" else headers.items():
@@ -146,7 +187,9 @@ def causes(error: BaseException) -> Iterator[BaseException]:
             return
         yield cause
         reason = field(cause, "reason")  # urllib
-        cause = cause.__cause__ or (reason if isinstance(reason, BaseException) else cause.__context__)
+        cause = cause.__cause__ or (
+            reason if isinstance(reason, BaseException) else cause.__context__
+        )
 
 
 def _is_broken(error: BaseException) -> bool:
@@ -159,7 +202,9 @@ def _is_broken(error: BaseException) -> bool:
 
 
 def _grpc_code(error: BaseException) -> str:
-    is_grpc = any(kind.__name__ == "RpcError" for kind in type(error).__mro__) and callable(code := field(error, "code"))
+    is_grpc = any(kind.__name__ == "RpcError" for kind in type(error).__mro__) and callable(
+        code := field(error, "code")
+    )
     return str(field(code(), "name")) if is_grpc else ""
 
 
@@ -172,14 +217,26 @@ def status_of(error: BaseException) -> int:
 
 
 def _status_in_fields(error: BaseException) -> int:
-    for path in ("status_code", "response.status_code", "code", "status", "response.ResponseMetadata.HTTPStatusCode"):
+    for path in (
+        "status_code",
+        "response.status_code",
+        "code",
+        "status",
+        "response.ResponseMetadata.HTTPStatusCode",
+    ):
         if isinstance(status := field(error, *path.split(".")), int) and 400 <= status < 600:
             return status
     return 0
 
 
 def _status_of_body(error: BaseException) -> int:
-    for path in ("body.error.code", "body.code", "body.error.type", "body.type", "response.Error.Code"):
+    for path in (
+        "body.error.code",
+        "body.code",
+        "body.error.type",
+        "body.type",
+        "response.Error.Code",
+    ):
         if isinstance(kind := field(error, *path.split(".")), (str, int)):
             if kind in KINDS:
                 return KINDS[str(kind)]

@@ -21,7 +21,9 @@ LAST_SAVE = "hawser.last-save"  # on a version that a transaction created: the n
 def moment(text: str) -> datetime.datetime:
     """Parse a node's timestamp, truncated to microseconds."""
     if sys.version_info < (3, 11):  # later versions accept "Z" and any number of digits
-        text = re.sub(r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00"))
+        text = re.sub(
+            r"(\.\d{1,6})\d*", lambda part: part[1].ljust(7, "0"), text.replace("Z", "+00:00")
+        )
     return datetime.datetime.fromisoformat(text)
 
 
@@ -122,8 +124,13 @@ class Diff:
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Diff:
         """Parse a diff from a node's response."""
-        changes = [Change(c["change"], c["path"], c.get("old", ""), c.get("new", "")) for c in found["changes"]]
-        ranges = [(r["old_start"], r["old_end"], r["new_start"], r["new_end"]) for r in found["ranges"]]
+        changes = [
+            Change(c["change"], c["path"], c.get("old", ""), c.get("new", ""))
+            for c in found["changes"]
+        ]
+        ranges = [
+            (r["old_start"], r["old_end"], r["new_start"], r["new_end"]) for r in found["ranges"]
+        ]
         return cls(changes, ranges, found["truncated"])
 
 

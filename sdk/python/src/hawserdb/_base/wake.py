@@ -30,17 +30,27 @@ def millis(seconds: float) -> int:
 def checked_prefix(prefix: str) -> str:
     """Return the prefix of a queue as the cluster stores it."""
     if not isinstance(prefix, str) or not prefix.rstrip("/"):
-        raise Invalid(f"the prefix must be the first segments of the agents' names, such as 'chat', not {prefix!r}")
+        raise Invalid(
+            f"the prefix must be the first segments of the agents' names, such as 'chat', not {prefix!r}"
+        )
     return unicodedata.normalize("NFC", prefix.rstrip("/"))
 
 
-def wake_labels(agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta], clock: Callable[[], float]) -> dict[str, str]:
+def wake_labels(
+    agent: str, wake: tuple[str, datetime.datetime | datetime.timedelta], clock: Callable[[], float]
+) -> dict[str, str]:
     """Return the labels for the option ``wake`` of a save."""
-    if not (isinstance(wake, tuple) and len(wake) == 2 and isinstance(wake[1], (datetime.datetime, datetime.timedelta))):
+    if not (
+        isinstance(wake, tuple)
+        and len(wake) == 2
+        and isinstance(wake[1], (datetime.datetime, datetime.timedelta))
+    ):
         raise Invalid(f"wake must be a pair of a prefix and a datetime or timedelta, not {wake!r}")
     prefix, when = checked_prefix(wake[0]), wake[1]
     if not unicodedata.normalize("NFC", agent + "/").startswith(prefix + "/"):
-        raise Invalid(f"cannot wake agent {agent!r} in the queue {prefix!r}: the queue must be a prefix of the agent's name")
+        raise Invalid(
+            f"cannot wake agent {agent!r} in the queue {prefix!r}: the queue must be a prefix of the agent's name"
+        )
     if isinstance(when, datetime.datetime):
         return {QUEUE: prefix, WAKE: str(millis(when.timestamp()))}
     seconds = when.total_seconds()

@@ -12,7 +12,16 @@ import contextvars
 import functools
 import inspect
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Coroutine,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
 from .._agents.question import Questions
@@ -78,7 +87,9 @@ async def _call(function: Callable[..., T], *args: Any, always: bool = False) ->
     return results.pop()
 
 
-async def _finish(outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False) -> T:
+async def _finish(
+    outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False
+) -> T:
     """Await work of another thread. A cancellation calls ``stop``, and waits until the work has ended unless ``leave``."""
     try:
         # A cancellation ends only the wrapper, because ``outcome`` is running. A wrapper that outlived this call could get
@@ -100,7 +111,12 @@ async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave:
     return cast("T", await _finish(in_thread(function), stop, leave=leave))
 
 
-async def _run(coroutine: Coroutine[Any, Any, T], stop: Callable[[], object] | None = None, *, leave: bool = False) -> T:
+async def _run(
+    coroutine: Coroutine[Any, Any, T],
+    stop: Callable[[], object] | None = None,
+    *,
+    leave: bool = False,
+) -> T:
     """Await a coroutine of the package as a task of the scheduler. See :func:`_finish` for ``stop`` and ``leave``."""
     return await _finish(Task(coroutine).outcome, stop, leave=leave)
 
@@ -154,7 +170,9 @@ class _LoopBridge:
         self.cancel()
 
 
-def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+def _awaited(
+    method: Callable[Concatenate[Any, P], T],
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """Return the async version of a method."""
 
     @functools.wraps(method)
@@ -164,7 +182,9 @@ def _awaited(method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[A
     return call
 
 
-def _iterated(method: Callable[Concatenate[Any, P], Iterator[T]]) -> Callable[Concatenate[Any, P], AsyncIterator[T]]:
+def _iterated(
+    method: Callable[Concatenate[Any, P], Iterator[T]],
+) -> Callable[Concatenate[Any, P], AsyncIterator[T]]:
     """Return the async version of a method that returns an iterator."""
     end = object()
 
@@ -322,7 +342,9 @@ class AsyncAgent:
         return await _run(self.sync._effect(id, on_loop, args, on_unknown, key_as, as_), stop)
 
     @contextlib.asynccontextmanager
-    async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:
+    async def claim(
+        self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0
+    ) -> AsyncIterator[AsyncOwned]:
         """Own the agent during an ``async with`` block. See :meth:`Agent.claim`.
 
         When the ownership is lost, the block is cancelled and raises :class:`OwnershipLost`.
@@ -382,7 +404,9 @@ class AsyncTurn(Generic[S]):
                 await _run(voter.close())
             block(self.sync._resume())  # this does not wait, because the voter is closed
 
-    async def wait(self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any) -> Any:
+    async def wait(
+        self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any
+    ) -> Any:
         """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
         if call is not None:
             async with self._allow_transactions():
@@ -392,7 +416,9 @@ class AsyncTurn(Generic[S]):
             with self.sync._waiting("a transaction"):
                 return await _poll(voter.await_change(head))
 
-    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+    async def transact(
+        self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT
+    ) -> dict[str, int]:
         """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._allow_transactions(is_operand=False):
             with self.sync._waiting("a transaction"):
@@ -454,7 +480,9 @@ class AsyncTurn(Generic[S]):
     ) -> Any:
         """Make an external call once for all repetitions of the step. See :meth:`Turn.effect`."""
         with self.sync._effect():
-            return await self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+            return await self.agent.effect(
+                id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs
+            )
 
     def check(self) -> None:
         """Check that this process still owns the agent. See :meth:`Turn.check` for errors."""
@@ -469,7 +497,9 @@ class AsyncTurn(Generic[S]):
             self.sync._consume(message)
         return message
 
-    async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
+    async def ask(
+        self, agent: str, question: Any, *, timeout: float | None = None
+    ) -> Message | None:
         """Send a question to another agent, and wait for the answer. See :meth:`Turn.ask` for parameters, result and errors."""
         with self.sync._waiting("an answer"):
             return await _poll(self.sync._questions.ask(agent, question, timeout))
@@ -481,7 +511,9 @@ class AsyncTurn(Generic[S]):
     async def save(self) -> None:
         """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
         await self._resume()
-        await _run(self.sync._save_now())  # a cancelled step must not run again while its save is in flight
+        await _run(
+            self.sync._save_now()
+        )  # a cancelled step must not run again while its save is in flight
 
 
 class AsyncServeTurn(AsyncTurn[S]):
@@ -534,7 +566,11 @@ class AsyncWatch:
             await self.__aenter__()
         watch = cast("Watch", self._watch)
         try:
-            event = watch._events.popleft() if watch._events else await _poll(watch._next(), leave=False)
+            event = (
+                watch._events.popleft()
+                if watch._events
+                else await _poll(watch._next(), leave=False)
+            )
         except asyncio.CancelledError:
             watch.close()
             raise
@@ -664,10 +700,20 @@ class AsyncHawser:
     ) -> list[Version]:
         """Save several agents at once or none. See :meth:`Hawser.save_all`."""
 
-        def unwrap(given: Any) -> Any:  # Hawser.save_all rejects the arguments that have another form
-            return {getattr(key, "sync", key): value for key, value in given.items()} if isinstance(given, Mapping) else given
+        def unwrap(
+            given: Any,
+        ) -> Any:  # Hawser.save_all rejects the arguments that have another form
+            return (
+                {getattr(key, "sync", key): value for key, value in given.items()}
+                if isinstance(given, Mapping)
+                else given
+            )
 
-        return await _call(functools.partial(self.sync.save_all, unwrap(states), tags=unwrap(tags), order=unwrap(order)))
+        return await _call(
+            functools.partial(
+                self.sync.save_all, unwrap(states), tags=unwrap(tags), order=unwrap(order)
+            )
+        )
 
     @contextlib.asynccontextmanager
     async def transaction(self) -> AsyncIterator[AsyncTransaction]:
@@ -683,7 +729,9 @@ class AsyncHawser:
         yield AsyncTransaction(transaction)
         await _call(transaction._commit)
 
-    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+    async def transact(
+        self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT
+    ) -> dict[str, int]:
         """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
         return await _run(transact(self.sync, payloads, timeout), leave=True)
 
@@ -700,7 +748,15 @@ class AsyncHawser:
     ) -> AsyncIterator[None]:
         """Register as an instance of a service during a block. See :meth:`Hawser.register`; ``check`` may be async."""
         bridge = _LoopBridge()
-        registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: bridge.call(check)), ttl)
+        registration = Registration(
+            self.sync,
+            service,
+            address,
+            labels or {},
+            load,
+            check and (lambda: bridge.call(check)),
+            ttl,
+        )
         try:
             await _wait(registration.start, lambda: None, leave=True)
             yield
@@ -712,11 +768,15 @@ class AsyncHawser:
         """Return a client that calls the instances of a service. See :meth:`Hawser.service`."""
         return AsyncService(self.sync.service(name, **policy))
 
-    def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
+    def watch(
+        self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None
+    ) -> AsyncWatch:
         """Watch the events of agents and locks, with ``async for``. See :meth:`Hawser.watch` for parameters."""
         return AsyncWatch(functools.partial(Watch, self.sync, prefix, list(kinds), after))
 
-    async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
+    async def ask(
+        self, agent: str, question: Any, *, timeout: float | None = None
+    ) -> Message | None:
         """Send a question to an agent, and wait for the answer. See :meth:`Hawser.ask` for parameters and result."""
         async with AsyncAgent(self.sync._asker()).claim(ttl=ASKER_TTL) as own:
             questions = Questions(own.sync)
@@ -726,7 +786,9 @@ class AsyncHawser:
                 await _call(questions.close)
 
     @contextlib.asynccontextmanager
-    async def lock(self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1) -> AsyncIterator[Hold]:
+    async def lock(
+        self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1
+    ) -> AsyncIterator[Hold]:
         """Hold a lock during an ``async with`` block. See :meth:`Hawser.lock`."""
         hold = Hold(self.sync, "locks", name, ttl, {"capacity": capacity})
         async with _held(hold, timeout):
@@ -762,15 +824,30 @@ class AsyncHawser:
             return bridge.start(step, AsyncTurn(turn))
 
         def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
-            return Pending(asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop))
+            return Pending(
+                asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), bridge.loop)
+            )
 
         options: dict[str, Any] = {
             "wait_for_resolution": wait_for_resolution,
             "check": check and (lambda state: callback_bridge.call(check, state)),
-            "prepare": prepare and (lambda state, request: callback_bridge.call(prepare, state, request)),
+            "prepare": prepare
+            and (lambda state, request: callback_bridge.call(prepare, state, request)),
             "health": HealthMonitor(self.sync.agent(name), checks, failover, step_limit, finish),
         }
-        runner = Runner(self.sync, name, start_step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
+        runner = Runner(
+            self.sync,
+            name,
+            start_step,
+            start,
+            ttl,
+            once,
+            step_limit,
+            transient,
+            schema,
+            migrations or {},
+            **options,
+        )
 
         def stop() -> None:
             bridge.close()
@@ -808,8 +885,15 @@ class AsyncHawser:
             turn.check()
             return bridge.start(step, AsyncServeTurn(turn))
 
-        options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
+        options: dict[str, Any] = {
+            "start": start,
+            "limit": step_limit,
+            "schema": schema,
+            "migrations": migrations or {},
+        }
         options["check"] = check and (lambda state: _LoopBridge(loop).call(check, state))
         concurrency = CONCURRENCY if concurrency is None else concurrency
-        worker = Worker(self.sync, prefix, start_step, concurrency, ttl, grace, is_scheduled=True, **options)
+        worker = Worker(
+            self.sync, prefix, start_step, concurrency, ttl, grace, is_scheduled=True, **options
+        )
         await _wait(functools.partial(worker.run, (stop or asyncio.Event()).is_set), worker.abort)

@@ -32,7 +32,9 @@ class LoopCall:
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         if self._is_cancelled:
             raise NotCalled
-        with contextlib.nullcontext() if inspect.iscoroutinefunction(self._function) else blocking():
+        with (
+            contextlib.nullcontext() if inspect.iscoroutinefunction(self._function) else blocking()
+        ):
             result = self._function(*args, **kwargs)
         if not inspect.isawaitable(result):
             return result
@@ -40,7 +42,9 @@ class LoopCall:
 
     async def _run(self, awaitable: Awaitable[Any]) -> Any:
         self._task = asyncio.current_task()
-        if self._is_cancelled and inspect.iscoroutine(awaitable):  # any other awaitable may have started
+        if self._is_cancelled and inspect.iscoroutine(
+            awaitable
+        ):  # any other awaitable may have started
             awaitable.close()
             raise NotCalled
         return await awaitable

@@ -84,13 +84,17 @@ class Hawser:
         context: str | None = None,
         stream_ttl: float | None = None,
     ) -> None:
-        self._stream_ttl_ms = 0 if stream_ttl is None else ttl_millis(stream_ttl, "stream_ttl", MAX_STREAM_DAYS)
+        self._stream_ttl_ms = (
+            0 if stream_ttl is None else ttl_millis(stream_ttl, "stream_ttl", MAX_STREAM_DAYS)
+        )
         setting = environment(context, has_url=bool(url))
         self.namespace = namespace or setting("HAWSER_NAMESPACE") or "default"
         cluster = None if url else setting("HAWSER_CLUSTER")  # an explicit URL may name any cluster
         url = url or setting("HAWSER_URL") or DEFAULT_URL
         if is_folder(url):
-            self._transport = Transport("", timeout=timeout, credentials=Credentials(), folder=Folder(url))
+            self._transport = Transport(
+                "", timeout=timeout, credentials=Credentials(), folder=Folder(url)
+            )
         else:
             if not token and not token_file:
                 token, token_file = setting("HAWSER_TOKEN"), setting("HAWSER_TOKEN_FILE")
@@ -102,7 +106,10 @@ class Hawser:
                 tls_client_key or setting("HAWSER_TLS_CLIENT_KEY"),
             )
             self._transport = Transport(
-                parse_addresses(url), timeout=timeout, credentials=credentials, cluster=parse_cluster(cluster)
+                parse_addresses(url),
+                timeout=timeout,
+                credentials=credentials,
+                cluster=parse_cluster(cluster),
             )
         self._clock = self._transport.clock
         self._keeper = Keeper(self._transport)
@@ -131,10 +138,15 @@ class Hawser:
         if given:
             return given
         if self._pid != os.getpid():
-            self._pid, self._instance = os.getpid(), f"{socket.gethostname()}-{os.getpid()}-{secrets.token_hex(4)}"
+            self._pid, self._instance = (
+                os.getpid(),
+                f"{socket.gethostname()}-{os.getpid()}-{secrets.token_hex(4)}",
+            )
         return self._instance
 
-    def call(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
+    def call(
+        self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
+    ) -> Answer:
         """Call a route of the HTTP API within the namespace. Use it for routes that have no method in this package.
 
         Args:
@@ -149,15 +161,23 @@ class Hawser:
         Raises:
             HawserError: The node returned an error, or no node responded in time.
         """
-        return self._transport.call(method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs)
+        return self._transport.call(
+            method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs
+        )
 
-    async def _request(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
+    async def _request(
+        self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
+    ) -> Answer:
         """Do what :meth:`call` does, for a request that the node may hold for long. See the module _tasks.waits."""
         if not await can_suspend():
             return self.call(method, path, query=query, **kwargs)
-        return await self._transport.request(method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs)
+        return await self._transport.request(
+            method, path, query={"namespace": self.namespace, **(query or {})}, **kwargs
+        )
 
-    def _pages(self, path: str, key: str, query: Mapping[str, Any], limit: int | None) -> Iterator[Any]:
+    def _pages(
+        self, path: str, key: str, query: Mapping[str, Any], limit: int | None
+    ) -> Iterator[Any]:
         """Yield the items of a list in the HTTP API."""
         page, remaining = "", limit
         while remaining is None or remaining > 0:
@@ -185,7 +205,9 @@ class Hawser:
         """
         return Agent(self, name)
 
-    def agents(self, prefix: str = "", *, limit: int | None = None, tags: Iterable[str] | None = None) -> Iterator[AgentInfo]:
+    def agents(
+        self, prefix: str = "", *, limit: int | None = None, tags: Iterable[str] | None = None
+    ) -> Iterator[AgentInfo]:
         """List the agents below a prefix.
 
         Args:
@@ -199,7 +221,10 @@ class Hawser:
         Raises:
             Invalid: ``tags`` is empty or exceeds a limit.
         """
-        return map(AgentInfo.of, self._pages("agents", "agents", {"prefix": prefix, **tag_filter(tags)}, limit))
+        return map(
+            AgentInfo.of,
+            self._pages("agents", "agents", {"prefix": prefix, **tag_filter(tags)}, limit),
+        )
 
     def set_retention(
         self,
@@ -237,14 +262,28 @@ class Hawser:
         Raises:
             Invalid: Both or neither of ``keep_all`` and a rule are given, or a period is not a ``timedelta``.
         """
-        counts = {"keep_last": keep_last, "keep_hourly": keep_hourly, "keep_daily": keep_daily, "keep_weekly": keep_weekly}
+        counts = {
+            "keep_last": keep_last,
+            "keep_hourly": keep_hourly,
+            "keep_daily": keep_daily,
+            "keep_weekly": keep_weekly,
+        }
         if keep_all == any([*counts.values(), keep_within]):
             raise Invalid("pass either rules, such as keep_last=100, or keep_all=True")
-        times = {"keep_within": keep_within, "expire_after": expire_after, "expire_finished_after": expire_finished_after}
+        times = {
+            "keep_within": keep_within,
+            "expire_after": expire_after,
+            "expire_finished_after": expire_finished_after,
+        }
         for name, time in times.items():
             if not (time is None or isinstance(time, datetime.timedelta)):
                 raise Invalid(f"{name} must be a datetime.timedelta, not {time!r}")
-        body = json.dumps({**counts, **{name: f"{time.total_seconds():f}s" for name, time in times.items() if time}}).encode()
+        body = json.dumps(
+            {
+                **counts,
+                **{name: f"{time.total_seconds():f}s" for name, time in times.items() if time},
+            }
+        ).encode()
         query = {"prefix": prefix, "dry_run": json.dumps(dry_run)}
         return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
 
@@ -282,10 +321,20 @@ class Hawser:
             TooLarge: The differences exceed the limit.
         """
         tags, order = {} if tags is None else tags, {} if order is None else order
-        if not all(isinstance(given, Mapping) and given.keys() <= states.keys() for given in (tags, order)):
-            raise TypeError("tags and order must be dicts whose keys are handles in states, such as tags={agent: ['user=anna']}")
+        if not all(
+            isinstance(given, Mapping) and given.keys() <= states.keys() for given in (tags, order)
+        ):
+            raise TypeError(
+                "tags and order must be dicts whose keys are handles in states, such as tags={agent: ['user=anna']}"
+            )
         taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
-        return save_all(self, [Saving(agent, *_state.encode(state), tagging=taggings[agent]) for agent, state in states.items()])
+        return save_all(
+            self,
+            [
+                Saving(agent, *_state.encode(state), tagging=taggings[agent])
+                for agent, state in states.items()
+            ],
+        )
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:
@@ -309,7 +358,9 @@ class Hawser:
         yield transaction
         transaction._commit()
 
-    def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> Watch:
+    def watch(
+        self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None
+    ) -> Watch:
         """Watch the events of agents and locks below a prefix.
 
         >>> with hawser.watch("crew", kinds=["VERSION_SAVED"]) as events:
@@ -391,8 +442,25 @@ class Hawser:
             Exception: Any error of a step that is not transient.
         """
         health = HealthMonitor(self.agent(name), checks, failover, step_limit)
-        options: dict[str, Any] = {"check": check, "prepare": prepare, "health": health, "wait_for_resolution": wait_for_resolution}
-        runner = Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
+        options: dict[str, Any] = {
+            "check": check,
+            "prepare": prepare,
+            "health": health,
+            "wait_for_resolution": wait_for_resolution,
+        }
+        runner = Runner(
+            self,
+            name,
+            step,
+            start,
+            ttl,
+            once,
+            step_limit,
+            transient,
+            schema,
+            migrations or {},
+            **options,
+        )
         return block(runner.run())
 
     def serve(
@@ -443,8 +511,22 @@ class Hawser:
             Invalid: An argument is out of range, or ``start`` cannot be stored.
             HawserError: The cluster permanently refuses to hand out the agents, for example without a permission.
         """
-        options: dict[str, Any] = {"start": start, "limit": step_limit, "schema": schema, "migrations": migrations or {}}
-        worker = Worker(self, prefix, step, CONCURRENCY if concurrency is None else concurrency, ttl, grace, check=check, **options)
+        options: dict[str, Any] = {
+            "start": start,
+            "limit": step_limit,
+            "schema": schema,
+            "migrations": migrations or {},
+        }
+        worker = Worker(
+            self,
+            prefix,
+            step,
+            CONCURRENCY if concurrency is None else concurrency,
+            ttl,
+            grace,
+            check=check,
+            **options,
+        )
         worker.run((stop or threading.Event()).is_set)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
@@ -550,7 +632,9 @@ class Hawser:
             finally:
                 questions.close()
 
-    def lock(self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1) -> AbstractContextManager[Hold]:
+    def lock(
+        self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1
+    ) -> AbstractContextManager[Hold]:
         """Hold a lock during a ``with`` block.
 
         >>> with hawser.lock("report"):

@@ -41,7 +41,9 @@ def _at(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
         return _convert(path, value, hint, variables)
     except Invalid:
         raise
-    except Exception as error:  # raised by a constructor or a validator, whose text may quote the value
+    except (
+        Exception
+    ) as error:  # raised by a constructor or a validator, whose text may quote the value
         raise _mismatch(path, value, hint, f" ({type(error).__name__})") from error
 
 
@@ -71,17 +73,33 @@ def _convert(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
     if kind in (Any, object):
         return value
     if _has_fields(kind):
-        return _record(path, value, kind, _bound(getattr(kind, "__parameters__", ()), args, variables))
+        return _record(
+            path, value, kind, _bound(getattr(kind, "__parameters__", ()), args, variables)
+        )
     if hasattr(kind, "model_validate"):
         return value if isinstance(value, kind) else _model(value, kind)
     if issubclass(kind, Mapping) and isinstance(value, Mapping):
         key_hint, item_hint = (*args, Any, Any)[:2]
-        items = {_key(path, k, key_hint, variables): _at(f"{path}[{k!r}]", v, item_hint, variables) for k, v in value.items()}
+        items = {
+            _key(path, k, key_hint, variables): _at(f"{path}[{k!r}]", v, item_hint, variables)
+            for k, v in value.items()
+        }
         return _mapping(value, items, kind)
-    if isinstance(value, COLLECTIONS) and (issubclass(kind, COLLECTIONS) or kind.__module__ == "collections.abc"):
-        hints: Iterable[Any] = args if kind is tuple and args and args[-1] is not ... else [args[0] if args else Any] * len(value)
-        parts = [_at(f"{path}[{i}]", item, h, variables) for i, (item, h) in enumerate(zip(value, hints, strict=True))]
-        if isinstance(value, kind) and all(new is old for new, old in zip(parts, value, strict=True)):
+    if isinstance(value, COLLECTIONS) and (
+        issubclass(kind, COLLECTIONS) or kind.__module__ == "collections.abc"
+    ):
+        hints: Iterable[Any] = (
+            args
+            if kind is tuple and args and args[-1] is not ...
+            else [args[0] if args else Any] * len(value)
+        )
+        parts = [
+            _at(f"{path}[{i}]", item, h, variables)
+            for i, (item, h) in enumerate(zip(value, hints, strict=True))
+        ]
+        if isinstance(value, kind) and all(
+            new is old for new, old in zip(parts, value, strict=True)
+        ):
             return value
         build: Callable[[Any], Any] = next((c for c in COLLECTIONS if issubclass(c, kind)), kind)
         return build(parts)
@@ -98,12 +116,21 @@ def _unwrap(hint: Any, variables: TypeVars) -> Any:
 
 
 def _bound(parameters: Iterable[Any], args: Iterable[Any], outer: TypeVars) -> TypeVars:
-    return {**outer, **{parameter: _unwrap(arg, outer) for parameter, arg in zip(parameters, args, strict=False)}}
+    return {
+        **outer,
+        **{
+            parameter: _unwrap(arg, outer) for parameter, arg in zip(parameters, args, strict=False)
+        },
+    }
 
 
 def _has_fields(kind: type) -> bool:
     """Report whether a class is a dataclass, a NamedTuple or a TypedDict."""
-    return dataclasses.is_dataclass(kind) or (issubclass(kind, tuple) and hasattr(kind, "_fields")) or hasattr(kind, "__total__")
+    return (
+        dataclasses.is_dataclass(kind)
+        or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
+        or hasattr(kind, "__total__")
+    )
 
 
 def _distance(value: Any, member: Any) -> int:
@@ -124,17 +151,24 @@ def _record(path: str, value: Any, kind: Any, variables: TypeVars) -> Any:
     if not isinstance(value, Mapping):
         raise _mismatch(path, value, kind)
     hints = hints_of(kind, {kind.__name__: kind} if "<locals>" in kind.__qualname__ else None)
-    fields = {name: _at(f"{path}.{name}", item, hints.get(name, Any), variables) for name, item in value.items()}
+    fields = {
+        name: _at(f"{path}.{name}", item, hints.get(name, Any), variables)
+        for name, item in value.items()
+    }
     if is_dict:
         if missing := [
-            name for name in kind.__required_keys__ - fields.keys() if "NotRequired" not in str(kind.__annotations__[name])
+            name
+            for name in kind.__required_keys__ - fields.keys()
+            if "NotRequired" not in str(kind.__annotations__[name])
         ]:
             raise _mismatch(path, value, kind, f": the key {min(missing)!r} is missing")
         return fields
     if not dataclasses.is_dataclass(kind):
         return kind(**fields)
     known = [field for field in dataclasses.fields(kind) if field.name in fields]
-    instance = typing.cast("Any", kind)(**{field.name: fields[field.name] for field in known if field.init})
+    instance = typing.cast("Any", kind)(
+        **{field.name: fields[field.name] for field in known if field.init}
+    )
     for field in known:  # __post_init__ has already changed the recorded values once
         object.__setattr__(instance, field.name, fields[field.name])
     return instance
@@ -154,7 +188,11 @@ def _model(value: Any, kind: Any) -> Any:
 def _mapping(value: Mapping[Any, Any], items: dict[Any, Any], kind: Any) -> Any:
     if isinstance(items, kind):
         return items
-    mapping = kind(getattr(value, "default_factory", None)) if issubclass(kind, collections.defaultdict) else kind()
+    mapping = (
+        kind(getattr(value, "default_factory", None))
+        if issubclass(kind, collections.defaultdict)
+        else kind()
+    )
     for key, item in items.items():
         mapping[key] = item
     return mapping
@@ -162,7 +200,11 @@ def _mapping(value: Mapping[Any, Any], items: dict[Any, Any], kind: Any) -> Any:
 
 def _key(path: str, key: Any, hint: Any, variables: TypeVars) -> Any:
     """Convert the key of a mapping. Other programs record a number as a string."""
-    return int(key) if hint is int and isinstance(key, str) else _at(f"a key of {path}", key, hint, variables)
+    return (
+        int(key)
+        if hint is int and isinstance(key, str)
+        else _at(f"a key of {path}", key, hint, variables)
+    )
 
 
 def _scalar(path: str, value: Any, kind: Any) -> Any:
@@ -174,7 +216,11 @@ def _scalar(path: str, value: Any, kind: Any) -> Any:
         return typing.cast("Any", kind)(value)
     if kind is decimal.Decimal and type(value) in (int, float):
         return decimal.Decimal(str(value))
-    if kind is not bool and type(value) in (str, int, float, bytes) and issubclass(kind, type(value)):
+    if (
+        kind is not bool
+        and type(value) in (str, int, float, bytes)
+        and issubclass(kind, type(value))
+    ):
         return kind(value)
     if issubclass(kind, float) and type(value) is int:
         return kind(value)

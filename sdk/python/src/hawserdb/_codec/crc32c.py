@@ -18,14 +18,19 @@ _REVERSED_BITS = bytes(int(f"{byte:08b}"[::-1], 2) for byte in range(256))
 
 def crc32c(data: bytes | bytearray) -> int:
     """Return the CRC-32C (Castagnoli) of data."""
-    value = (int.from_bytes(data.translate(_REVERSED_BITS), "big") << 32) ^ (0xFFFFFFFF << 8 * len(data))
+    value = (int.from_bytes(data.translate(_REVERSED_BITS), "big") << 32) ^ (
+        0xFFFFFFFF << 8 * len(data)
+    )
     while (length := value.bit_length()) > 64:
         split = 1 << ((length - 1).bit_length() - 1)
         high, product = value >> split, 0
         for exponent in _exponents(split):
             product ^= high << exponent
         value = (value & ((1 << split) - 1)) ^ product
-    return int.from_bytes(_remainder(value).to_bytes(4, "big").translate(_REVERSED_BITS), "little") ^ 0xFFFFFFFF
+    return (
+        int.from_bytes(_remainder(value).to_bytes(4, "big").translate(_REVERSED_BITS), "little")
+        ^ 0xFFFFFFFF
+    )
 
 
 def _remainder(value: int) -> int:

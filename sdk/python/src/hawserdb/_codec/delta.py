@@ -17,7 +17,9 @@ BLOCK = 256  # bytes of the smallest range that is compared at once
 MAX_INSERTED = 1 << 20  # max inserted bytes
 MAX_COPIES = 1000  # finding this many copies takes 30 ms
 MIN_HINTED = 128  # bytes of the shortest copy that a hint yields
-MIN_SEARCHED = 2 << 10  # bytes between two known copies below which the encoder does not search for more
+MIN_SEARCHED = (
+    2 << 10
+)  # bytes between two known copies below which the encoder does not search for more
 
 
 class Copy(NamedTuple):
@@ -46,7 +48,9 @@ def encode(base: bytes, new: bytes, known: Sequence[Copy] = ()) -> bytes | None:
         if len(literals) + copy.target - done > limit or count >= MAX_COPIES + len(known):
             return None
         literals += new[done : copy.target]
-        operations += _uvarint(copy.target - done) + _svarint(copy.source - at) + _uvarint(copy.size)
+        operations += (
+            _uvarint(copy.target - done) + _svarint(copy.source - at) + _uvarint(copy.size)
+        )
         at, done = copy.source + copy.size, copy.target + copy.size
     if done < len(new):
         if len(literals) + len(new) - done > limit:
@@ -145,8 +149,12 @@ def _match_length(a: bytes, i: int, b: bytes, j: int) -> int:
         step = step // 2 if is_near else step * 2
     if same >= limit:
         return same
-    size = min(BLOCK, limit - same)  # this block contains the first difference, which is the highest bit of the XOR
-    bits = int.from_bytes(a[i + same : i + same + size], "big") ^ int.from_bytes(b[j + same : j + same + size], "big")
+    size = min(
+        BLOCK, limit - same
+    )  # this block contains the first difference, which is the highest bit of the XOR
+    bits = int.from_bytes(a[i + same : i + same + size], "big") ^ int.from_bytes(
+        b[j + same : j + same + size], "big"
+    )
     return same + size - (bits.bit_length() + 7) // 8
 
 

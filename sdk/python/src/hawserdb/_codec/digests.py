@@ -40,7 +40,9 @@ class Container:
     """A JSON array or object that contains a field with its default value. Other JSON is rendered once, as a string."""
 
     brackets: str
-    parts: list[tuple[int, str, Container | str]]  # the number of the field or -1, the key with its colon, the value
+    parts: list[
+        tuple[int, str, Container | str]
+    ]  # the number of the field or -1, the key with its colon, the value
     is_set: bool = False
 
 
@@ -54,7 +56,9 @@ class Search:
             a field with a factory counts as having its default if it is an empty collection.
     """
 
-    def __init__(self, to_json: Callable[[Any], Any], *, compact: bool, calls_factories: bool = True) -> None:
+    def __init__(
+        self, to_json: Callable[[Any], Any], *, compact: bool, calls_factories: bool = True
+    ) -> None:
         self._to_json, self._compact, self._calls_factories = to_json, compact, calls_factories
         self._comma, self._colon = (",", ":") if compact else (", ", ": ")
         self._numbers: dict[Field, int] = {}
@@ -77,7 +81,8 @@ class Search:
         """Yield the digests of the arguments without some fields that have default values, the likeliest first."""
         for omitted in self._omissions():
             yield digest_of(
-                (arg if isinstance(arg, bytes) else self._render(arg, omitted).encode()) + suffix for arg, suffix in self._args
+                (arg if isinstance(arg, bytes) else self._render(arg, omitted).encode()) + suffix
+                for arg, suffix in self._args
             )
 
     def _omissions(self) -> Iterator[frozenset[int]]:
@@ -95,9 +100,20 @@ class Search:
             itertools.combinations(every, 1),
             (tail for group in tails for tail in group),
             itertools.combinations(every, 2),
-            (group[start:end] for group in groups for start, end in itertools.combinations(range(len(group)), 2)),
-            (itertools.chain(*choice) for choice in itertools.islice(itertools.product(*tails), MAX_ATTEMPTS // 4)),
-            (chosen for size in range(3, len(every)) for chosen in itertools.combinations(every, size)),
+            (
+                group[start:end]
+                for group in groups
+                for start, end in itertools.combinations(range(len(group)), 2)
+            ),
+            (
+                itertools.chain(*choice)
+                for choice in itertools.islice(itertools.product(*tails), MAX_ATTEMPTS // 4)
+            ),
+            (
+                chosen
+                for size in range(3, len(every))
+                for chosen in itertools.combinations(every, size)
+            ),
         )
         seen: set[frozenset[int]] = {frozenset()}
         for omitted in map(frozenset, candidates):
@@ -110,7 +126,9 @@ class Search:
         if not isinstance(data, (dict, list)):
             return None
         children, numbers = self._children(value, data)
-        keys = range(len(data)) if isinstance(data, list) else data if self._compact else sorted(data)
+        keys = (
+            range(len(data)) if isinstance(data, list) else data if self._compact else sorted(data)
+        )
         trees = {key: self._tree(children[key], data[key]) for key in keys if key in children}
         if not numbers and not any(trees.values()):
             return None
@@ -123,33 +141,56 @@ class Search:
             )
             for key in keys
         ]
-        return Container("{}" if isinstance(data, dict) else "[]", parts, isinstance(value, (set, frozenset)))
+        return Container(
+            "{}" if isinstance(data, dict) else "[]", parts, isinstance(value, (set, frozenset))
+        )
 
     def _children(self, value: Any, data: Any) -> tuple[dict[Any, Any], dict[Any, int]]:
         """Return the parts of a value, and the numbers of its fields that have their defaults, by their keys in data."""
         if isinstance(value, Mapping):
-            return dict(value.items() if isinstance(data, dict) else enumerate(map(list, value.items()))), {}
+            return dict(
+                value.items() if isinstance(data, dict) else enumerate(map(list, value.items()))
+            ), {}
         if isinstance(value, (set, frozenset)):
-            return dict(enumerate(sorted(value, key=lambda item: self._dumps(self._to_json(item))))), {}
+            return dict(
+                enumerate(sorted(value, key=lambda item: self._dumps(self._to_json(item))))
+            ), {}
         cls: Any = type(value)
         if not (fields := fields_of(cls)):
-            return dict(enumerate(value)) if isinstance(value, (list, tuple, collections.deque)) else {}, {}
-        if getattr(cls, "__pydantic_root_model__", False) and not (isinstance(data, dict) and data.keys() == {"root"}):
+            return dict(enumerate(value)) if isinstance(
+                value, (list, tuple, collections.deque)
+            ) else {}, {}
+        if getattr(cls, "__pydantic_root_model__", False) and not (
+            isinstance(data, dict) and data.keys() == {"root"}
+        ):
             return self._children(value.root, data)
         values = {name: getattr(value, name) for name in fields}
         children, numbers = dict(getattr(value, "__pydantic_extra__", None) or {}), {}
         for index, (name, default) in enumerate(fields.items()):
             key: Any = index
             if isinstance(data, dict):
-                key = name if name in data else getattr(getattr(cls, "model_fields", {}).get(name), "serialization_alias", None)
+                key = (
+                    name
+                    if name in data
+                    else getattr(
+                        getattr(cls, "model_fields", {}).get(name), "serialization_alias", None
+                    )
+                )
                 if key not in data:
                     continue
             children[key] = values[name]
             field = (next(base for base in reversed(cls.__mro__) if name in fields_of(base)), name)
             if not self._calls_factories and has_factory(cls, name):
-                is_default = isinstance(values[name], (list, dict, set, frozenset, tuple)) and not values[name]
+                is_default = (
+                    isinstance(values[name], (list, dict, set, frozenset, tuple))
+                    and not values[name]
+                )
             else:
-                is_default = default is not None and field not in self._explicit and self._is_default(values[name], default, values)
+                is_default = (
+                    default is not None
+                    and field not in self._explicit
+                    and self._is_default(values[name], default, values)
+                )
             if is_default:
                 numbers[key] = self._numbers.setdefault(field, len(self._numbers))
             else:
@@ -164,13 +205,20 @@ class Search:
                 return True
             try:
                 text = self._dumps(self._to_json(expected))
-                return text == self._dumps(self._to_json(value)) or text != self._dumps(self._to_json(default(others)))
+                return text == self._dumps(self._to_json(value)) or text != self._dumps(
+                    self._to_json(default(others))
+                )
             except ValueError:  # only its model can write the value, such as a URL
                 return bool(expected == value)
         return False
 
     def _dumps(self, data: Any) -> str:
-        return json.dumps(data, ensure_ascii=not self._compact, sort_keys=not self._compact, separators=(self._comma, self._colon))
+        return json.dumps(
+            data,
+            ensure_ascii=not self._compact,
+            sort_keys=not self._compact,
+            separators=(self._comma, self._colon),
+        )
 
     def _render(self, tree: Container, omitted: frozenset[int]) -> str:
         parts = [
@@ -178,4 +226,8 @@ class Search:
             for number, key, part in tree.parts
             if number not in omitted
         ]
-        return tree.brackets[0] + self._comma.join(sorted(parts) if tree.is_set else parts) + tree.brackets[1]
+        return (
+            tree.brackets[0]
+            + self._comma.join(sorted(parts) if tree.is_set else parts)
+            + tree.brackets[1]
+        )

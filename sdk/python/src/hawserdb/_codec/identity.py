@@ -60,12 +60,22 @@ class Snapshot(NamedTuple):
             is_native = is_native and kinds <= _NATIVE
             if kinds.isdisjoint(_CONTAINERS):
                 lengths = list(map(len, containers))
-                is_consistent = sum(lengths) == len(members)  # another thread may have resized a container
-                return cls(containers, lengths, members, dicts, values, is_native) if is_consistent else None
+                is_consistent = sum(lengths) == len(
+                    members
+                )  # another thread may have resized a container
+                return (
+                    cls(containers, lengths, members, dicts, values, is_native)
+                    if is_consistent
+                    else None
+                )
             found = {id(value): value for value in level if type(value) in _CONTAINERS}.values()
             mappings = [value for value in found if type(value) is dict]
             sequences = [value for value in found if type(value) is not dict]
-            keys, children, items = list(_flatten(mappings)), list(_flatten(map(dict.values, mappings))), list(_flatten(sequences))
+            keys, children, items = (
+                list(_flatten(mappings)),
+                list(_flatten(map(dict.values, mappings))),
+                list(_flatten(sequences)),
+            )
             if not set(map(type, keys)) <= {str}:
                 return None
             containers += mappings + sequences

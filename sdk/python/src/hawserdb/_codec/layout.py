@@ -23,7 +23,10 @@ from .identity import Snapshot, are_identical
 
 MIN_SIZE = 4 << 10  # bytes of JSON below which encoding a value is cheaper than tracking it
 BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
-FIRST_ITEMS, MAX_ITEMS = 16, 4096  # items in the first block of a run of new items, and in any block
+FIRST_ITEMS, MAX_ITEMS = (
+    16,
+    4096,
+)  # items in the first block of a run of new items, and in any block
 MAX_FIELDS, MAX_DEPTH = 64, 4  # limits of records
 OVERHEAD = 512  # approximate bytes of memory for a block or a field
 
@@ -88,24 +91,39 @@ class _Writer:
         """Write a value. The previous value at its path has the layout ``old``, and its JSON begins at ``old_start``."""
         start = self._size
         layout: Layout | None = None
-        if isinstance(old, _Small) or (old is None and type(value) in (int, float, bool, type(None))):
+        if isinstance(old, _Small) or (
+            old is None and type(value) in (int, float, bool, type(None))
+        ):
             self._append(_state.to_json(value))
         elif depth < MAX_DEPTH and (fields := _fields_of(value)) is not None:
-            layout = self._write_record(fields, old.fields if isinstance(old, _Record) else {}, old_start, depth)
+            layout = self._write_record(
+                fields, old.fields if isinstance(old, _Record) else {}, old_start, depth
+            )
         else:
-            layout = self._write_sequence(value, old if isinstance(old, _Sequence) else None, old_start)
+            layout = self._write_sequence(
+                value, old if isinstance(old, _Sequence) else None, old_start
+            )
         size = self._size - start
         if size < MIN_SIZE:
             return _Small(size)
-        return layout or _Sequence(b"", [_Block([], None, size)], size)  # the next save tracks a value that has become large
+        return layout or _Sequence(
+            b"", [_Block([], None, size)], size
+        )  # the next save tracks a value that has become large
 
-    def _write_record(self, fields: dict[str, Any], old: dict[str, tuple[int, Layout]], old_start: int, depth: int) -> _Record:
+    def _write_record(
+        self, fields: dict[str, Any], old: dict[str, tuple[int, Layout]], old_start: int, depth: int
+    ) -> _Record:
         start, layouts = self._size, {}
         self._append(b"{")
         for key, value in fields.items():
-            self._append(b"%s%s:" % (b"," if self._size > start + 1 else b"", _state.native_to_json(key)))
+            self._append(
+                b"%s%s:" % (b"," if self._size > start + 1 else b"", _state.native_to_json(key))
+            )
             offset, layout = old.get(key, (0, None))
-            layouts[key] = self._size - start, self.write(value, layout, old_start + offset, depth + 1)
+            layouts[key] = (
+                self._size - start,
+                self.write(value, layout, old_start + offset, depth + 1),
+            )
         self._append(b"}")
         return _Record(layouts, self._size - start)
 
@@ -121,7 +139,9 @@ class _Writer:
         start, blocks = self._size, list[_Block]()
         self._append(brackets[:1])
         done, was_copied = 0, False
-        for index, offset, block in _unchanged(members, [entry for entry in known if entry[1].snapshot], _stride(brackets)):
+        for index, offset, block in _unchanged(
+            members, [entry for entry in known if entry[1].snapshot], _stride(brackets)
+        ):
             if index > done:
                 self._write_blocks(members[done:index], brackets, blocks)
                 was_copied = False
@@ -141,14 +161,23 @@ class _Writer:
         while run := list(members[done : done + count * _stride(brackets)]):
             snapshot = Snapshot.take(run)
             container = dict(zip(run[::2], run[1::2], strict=True)) if brackets == b"{}" else run
-            text = _state.native_to_json(container) if snapshot and snapshot.is_native else _state.to_json(container)
-            if snapshot and not snapshot.is_current():  # another thread has changed the items, so the text may differ
+            text = (
+                _state.native_to_json(container)
+                if snapshot and snapshot.is_native
+                else _state.to_json(container)
+            )
+            if (
+                snapshot and not snapshot.is_current()
+            ):  # another thread has changed the items, so the text may differ
                 snapshot = None
             if blocks:
                 self._append(b",")
             self._append(memoryview(text)[1:-1])
             blocks.append(_Block(run, snapshot, len(text) - 2))
-            done, count = done + len(run), max(min(count * BLOCK_SIZE // len(text), 4 * count, MAX_ITEMS), 1)
+            done, count = (
+                done + len(run),
+                max(min(count * BLOCK_SIZE // len(text), 4 * count, MAX_ITEMS), 1),
+            )
 
     def _append(self, part: bytes | memoryview) -> None:
         self.parts.append(part)
@@ -157,7 +186,12 @@ class _Writer:
     def _copy(self, offset: int, size: int, *, after_comma: bool) -> None:
         """Copy a block from the previous JSON. Blocks that were adjacent there become one copy."""
         last = self.copies[-1] if self.copies else None
-        if after_comma and last and last.target + last.size == self._size and last.source + last.size + 1 == offset:
+        if (
+            after_comma
+            and last
+            and last.target + last.size == self._size
+            and last.source + last.size + 1 == offset
+        ):
             self.copies[-1] = last = Copy(last.source, last.target, last.size + 1 + size)
             self.parts[-1] = self._previous[last.source : last.source + last.size]
             self._size += 1 + size
@@ -182,7 +216,9 @@ def _fields_of(value: Any) -> dict[str, Any] | None:
     return None
 
 
-def _unchanged(members: Sequence[Any], known: list[tuple[int, _Block]], stride: int) -> Iterator[tuple[int, int, _Block]]:
+def _unchanged(
+    members: Sequence[Any], known: list[tuple[int, _Block]], stride: int
+) -> Iterator[tuple[int, int, _Block]]:
     """Yield the known blocks that occur unchanged in members, in order, each with its index in members and its old offset.
 
     Each block is checked at most twice: after its predecessor, and at the first later place where its first member is.
@@ -208,7 +244,9 @@ def _unchanged(members: Sequence[Any], known: list[tuple[int, _Block]], stride: 
 
 def _is_unchanged(block: _Block, members: Sequence[Any], index: int) -> bool:
     run = members[index : index + len(block.members)]
-    return len(run) == len(block.members) and are_identical(run, block.members) and _is_current(block)
+    return (
+        len(run) == len(block.members) and are_identical(run, block.members) and _is_current(block)
+    )
 
 
 def _is_current(block: _Block) -> bool:
@@ -218,9 +256,16 @@ def _is_current(block: _Block) -> bool:
 def _join(first: _Block, second: _Block) -> _Block | None:
     """Return two adjacent blocks as one, or None if they must remain separate."""
     size = first.size + 1 + second.size
-    if size > BLOCK_SIZE or first.is_decoded != second.is_decoded or first.snapshot is None or second.snapshot is None:
+    if (
+        size > BLOCK_SIZE
+        or first.is_decoded != second.is_decoded
+        or first.snapshot is None
+        or second.snapshot is None
+    ):
         return None
-    return _Block(first.members + second.members, first.snapshot.join(second.snapshot), size, first.is_decoded)
+    return _Block(
+        first.members + second.members, first.snapshot.join(second.snapshot), size, first.is_decoded
+    )
 
 
 def decode(data: bytes, layout: Layout, start: int = 0) -> tuple[Any, Layout]:
@@ -237,11 +282,15 @@ def decode(data: bytes, layout: Layout, start: int = 0) -> tuple[Any, Layout]:
             fields[key] = offset, decoded
         return record, _Record(fields, layout.size)
     blocks = [
-        block if block.is_decoded and _is_current(block) else _decode_block(data[offset : offset + block.size], layout.brackets)
+        block
+        if block.is_decoded and _is_current(block)
+        else _decode_block(data[offset : offset + block.size], layout.brackets)
         for offset, block in layout.offsets(start)
     ]
     members = list(itertools.chain.from_iterable(block.members for block in blocks))
-    value = dict(zip(members[::2], members[1::2], strict=True)) if layout.brackets == b"{}" else members
+    value = (
+        dict(zip(members[::2], members[1::2], strict=True)) if layout.brackets == b"{}" else members
+    )
     return value if layout.brackets else members[0], _Sequence(layout.brackets, blocks, layout.size)
 
 
@@ -258,5 +307,8 @@ def memory(layout: Layout) -> int:
     if isinstance(layout, _Record):
         return sum(OVERHEAD + memory(field) for _, field in layout.fields.values())
     if isinstance(layout, _Sequence):
-        return sum(OVERHEAD + 8 * (len(b.members) + (b.snapshot.references() if b.snapshot else 0)) for b in layout.blocks)
+        return sum(
+            OVERHEAD + 8 * (len(b.members) + (b.snapshot.references() if b.snapshot else 0))
+            for b in layout.blocks
+        )
     return 0

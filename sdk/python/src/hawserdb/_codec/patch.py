@@ -31,7 +31,17 @@ from typing import Any
 
 from .._base.errors import Invalid
 from .._base.names import find_class, find_moved_classes, name_of
-from .snapshot import MISSING, SCALARS, Node, Reader, Snapshot, container_of, is_private, set_attribute, set_items
+from .snapshot import (
+    MISSING,
+    SCALARS,
+    Node,
+    Reader,
+    Snapshot,
+    container_of,
+    is_private,
+    set_attribute,
+    set_items,
+)
 from .values import Values
 
 MIN_PREFIX = 256  # characters; a shorter string is stored whole when it grows
@@ -54,12 +64,16 @@ def apply(root: Any, patch: list[Edit], reader: Reader, values: Values) -> None:
     """Change an object graph in place. Raise Invalid if the graph lacks an object or a class that the patch needs."""
     decoder = _Decoder(root, reader, values)
     writes = []
-    for edit in patch:  # paths refer to the unchanged graph, so all edits are decoded before the first write
+    for edit in (
+        patch
+    ):  # paths refer to the unchanged graph, so all edits are decoded before the first write
         try:
             node = decoder.node_at(edit["path"])
             writes.append((node.value, *decoder.contents(node, edit)))
         except (LookupError, TypeError) as error:
-            raise Invalid(f"{location_of(edit['path'])} has a different structure than when it was recorded") from error
+            raise Invalid(
+                f"{location_of(edit['path'])} has a different structure than when it was recorded"
+            ) from error
         except Invalid as error:
             raise Invalid(f"{location_of(edit['path'])}: {error.detail.lstrip(': ')}") from error
     for write in writes:
@@ -69,13 +83,24 @@ def apply(root: Any, patch: list[Edit], reader: Reader, values: Values) -> None:
 def cumulative_changes(patch: list[Edit]) -> Iterator[tuple[str, str]]:
     """Yield a fingerprint and the location of each changed number and added list item. Repeating such a change is wrong."""
     for edit in patch:
-        entries = [*edit.get("attributes", ()), *([[key], *value] for key, *value in edit.get("items", ()))]
+        entries = [
+            *edit.get("attributes", ()),
+            *([[key], *value] for key, *value in edit.get("items", ())),
+        ]
         for key, *value in entries:
-            if value and (type(value[0]) in (int, float) or (isinstance(value[0], dict) and "number" in value[0])):
+            if value and (
+                type(value[0]) in (int, float)
+                or (isinstance(value[0], dict) and "number" in value[0])
+            ):
                 yield json.dumps([*edit["path"], key]), location_of([*edit["path"], key])
         for item in edit.get("sequence", ()):
             if not isinstance(item, list):
-                yield json.dumps([edit["path"], {**item, "id": 0} if isinstance(item, dict) else item]), location_of(edit["path"])
+                yield (
+                    json.dumps(
+                        [edit["path"], {**item, "id": 0} if isinstance(item, dict) else item]
+                    ),
+                    location_of(edit["path"]),
+                )
 
 
 def location_of(path: Iterable[Any]) -> str:
@@ -86,12 +111,18 @@ def location_of(path: Iterable[Any]) -> str:
 class _Encoder:
     def __init__(self, old: Snapshot, values: Values) -> None:
         self._old, self._values = old, values
-        self._created: dict[int, tuple[int, Any]] = {}  # ids of new objects; the reference keeps the address in use
+        self._created: dict[
+            int, tuple[int, Any]
+        ] = {}  # ids of new objects; the reference keeps the address in use
 
     def edit(self, old: Node, new: Node) -> Edit | None:
-        where = location_of(key if kind == "attribute" else [key] for _, kind, key in self._old.lineage(old.value))
+        where = location_of(
+            key if kind == "attribute" else [key] for _, kind, key in self._old.lineage(old.value)
+        )
         if old.checksum != new.checksum:
-            raise Unrecordable(f"{where} (a change inside a value of type {type(old.value).__name__})")
+            raise Unrecordable(
+                f"{where} (a change inside a value of type {type(old.value).__name__})"
+            )
         try:
             edit = self._difference(old, new, where)
         except RecursionError:
@@ -112,26 +143,46 @@ class _Encoder:
         edit = {name: part for name, part in edit.items() if part}
         if isinstance(new.value, (list, tuple, collections.deque)):
             sequence = self._sequence(before, after, where)
-            edit |= {} if sequence == ([[0, len(before)]] if before else []) else {"sequence": sequence}
+            edit |= (
+                {} if sequence == ([[0, len(before)]] if before else []) else {"sequence": sequence}
+            )
         return edit
 
-    def _entries(self, old: Node, new: Node, where: str, *, is_attribute: bool) -> Iterator[list[Any]]:
+    def _entries(
+        self, old: Node, new: Node, where: str, *, is_attribute: bool
+    ) -> Iterator[list[Any]]:
         before: Any = old.attributes if is_attribute else old.items
         after: Any = new.attributes if is_attribute else new.items
         yield from ([self._key(key, where)] for key in before if key not in after)
         for key, value in after.items():
             previous = before.get(key, MISSING)
-            if previous is value or (type(previous) is type(value) and type(value) in SCALARS and previous == value):
+            if previous is value or (
+                type(previous) is type(value) and type(value) in SCALARS and previous == value
+            ):
                 continue
             location = where + location_of([key if is_attribute else [key]])
             try:
-                if type(previous) is type(value) is str and len(previous) >= MIN_PREFIX and value.startswith(previous):
-                    yield [self._key(key, where), {"append": self._pack(value[len(previous) :], location), "keep": len(previous)}]
+                if (
+                    type(previous) is type(value) is str
+                    and len(previous) >= MIN_PREFIX
+                    and value.startswith(previous)
+                ):
+                    yield [
+                        self._key(key, where),
+                        {
+                            "append": self._pack(value[len(previous) :], location),
+                            "keep": len(previous),
+                        },
+                    ]
                 else:
                     yield [self._key(key, where), self._encode(value, location, previous)]
             except Unrecordable:
                 # An object that creates a private client on first use creates it again after a replay.
-                is_hidden = is_private(type(old.value), key) if is_attribute else where.endswith(".__pydantic_private__")
+                is_hidden = (
+                    is_private(type(old.value), key)
+                    if is_attribute
+                    else where.endswith(".__pydantic_private__")
+                )
                 is_first_use = old.value is new.value and (previous is None or previous is MISSING)
                 if not (is_hidden and is_first_use and self._old.reader.is_opaque_or_client(value)):
                     raise
@@ -143,7 +194,13 @@ class _Encoder:
         sequence: list[Any] = []
         for position, item in enumerate(after):
             if not (indexes := unused.get(id(item))):
-                sequence.append(self._encode(item, f"{where}[{position}]", before[position] if position < len(before) else MISSING))
+                sequence.append(
+                    self._encode(
+                        item,
+                        f"{where}[{position}]",
+                        before[position] if position < len(before) else MISSING,
+                    )
+                )
             elif sequence and isinstance(sequence[-1], list) and sequence[-1][1] == indexes[0]:
                 sequence[-1][1] = indexes.popleft() + 1
             else:
@@ -151,7 +208,10 @@ class _Encoder:
         return sequence
 
     def _path(self, value: Any) -> list[Any]:
-        return [key if kind == "attribute" else [self._key(key, "")] for _, kind, key in self._old.lineage(value)]
+        return [
+            key if kind == "attribute" else [self._key(key, "")]
+            for _, kind, key in self._old.lineage(value)
+        ]
 
     def _key(self, key: Any, where: str) -> Any:
         return self._encode(key, where) if id(key) in self._old.nodes else self._pack(key, where)
@@ -165,13 +225,19 @@ class _Encoder:
         node, count = self._old.reader.read(value, private=True), len(self._created)
         try:
             if node and node.checksum is None:
-                return self._new_object(node, where, self._old.nodes.get(id(replaced)) if type(replaced) is type(value) else None)
+                return self._new_object(
+                    node,
+                    where,
+                    self._old.nodes.get(id(replaced)) if type(replaced) is type(value) else None,
+                )
             return self._pack(value, where)
         except Unrecordable:
             if value in self._old:
                 return {"ref": self._path(value)}
             self._created = dict(list(self._created.items())[:count])
-            if node and hasattr(value, "model_dump_json"):  # a pydantic model can serialize fields such as URLs
+            if node and hasattr(
+                value, "model_dump_json"
+            ):  # a pydantic model can serialize fields such as URLs
                 with contextlib.suppress(Unrecordable):
                     packed = self._pack(value, where)
                     if self._values.unpack("value", packed) == value:
@@ -195,7 +261,11 @@ class _Encoder:
         except TypeError:
             raise Unrecordable(f"{where} (a value of type {cls.__name__})") from None
         empty = Node(None, {}, None if node.items is None else type(node.items)())
-        return encoded | ({"base": self._path(base.value)} if base else {}) | self._difference(base or empty, node, where)
+        return (
+            encoded
+            | ({"base": self._path(base.value)} if base else {})
+            | self._difference(base or empty, node, where)
+        )
 
     def _pack(self, value: Any, where: str) -> Any:
         with contextlib.suppress(Invalid):
@@ -221,14 +291,26 @@ class _Decoder:
         attributes = self._entries(node.attributes, edit.get("attributes", ()))
         old: Any = node.items
         if "sequence" in edit:
-            parts = (old[part[0] : part[1]] if isinstance(part, list) else [self._decode(part)] for part in edit["sequence"])
+            parts = (
+                old[part[0] : part[1]] if isinstance(part, list) else [self._decode(part)]
+                for part in edit["sequence"]
+            )
             return attributes, [item for part in parts for item in part]
         if "add" in edit or "remove" in edit:
-            added, removed = ({self._decode(member) for member in edit.get(name, ())} for name in ("add", "remove"))
+            added, removed = (
+                {self._decode(member) for member in edit.get(name, ())}
+                for name in ("add", "remove")
+            )
             return attributes, list(set(old) - removed | added)
         if "items" in edit or "order" in edit:
-            items = {key: item for key, item in (old | self._entries(old, edit.get("items", ()))).items() if item is not MISSING}
-            return attributes, {key: items[key] for key in map(self._decode, edit.get("order", ())) if key in items} | items
+            items = {
+                key: item
+                for key, item in (old | self._entries(old, edit.get("items", ()))).items()
+                if item is not MISSING
+            }
+            return attributes, {
+                key: items[key] for key in map(self._decode, edit.get("order", ())) if key in items
+            } | items
         return attributes, None
 
     def _entries(self, old: dict[Any, Any], entries: Iterable[list[Any]]) -> dict[Any, Any]:
@@ -252,7 +334,11 @@ class _Decoder:
         value = self._root
         for part in path:
             node: Any = self._node(value)
-            value = node.attributes[part] if isinstance(part, str) else node.items[self._decode(part[0])]
+            value = (
+                node.attributes[part]
+                if isinstance(part, str)
+                else node.items[self._decode(part[0])]
+            )
         return value
 
     def _decode(self, encoded: Any) -> Any:
@@ -262,7 +348,9 @@ class _Decoder:
             return self._resolve(encoded["ref"])
         if "same" in encoded:
             return self._created[encoded["same"]]
-        return self._new_object(encoded) if "new" in encoded else self._values.unpack("value", encoded)
+        return (
+            self._new_object(encoded) if "new" in encoded else self._values.unpack("value", encoded)
+        )
 
     def _new_object(self, encoded: Edit) -> Any:
         base = self.node_at(encoded["base"]) if "base" in encoded else None
@@ -275,7 +363,9 @@ class _Decoder:
             container.__init__(value, (), encoded["maxlen"])
         if "factory" in encoded:
             value.default_factory = _class_named(encoded["factory"], None)
-        base = base or Node(None, {}, None if container is object else {} if issubclass(container, dict) else [])
+        base = base or Node(
+            None, {}, None if container is object else {} if issubclass(container, dict) else []
+        )
         attributes, items = self.contents(base, encoded)
         items = base.items if items is None else items
         if container in (tuple, frozenset):
@@ -292,16 +382,32 @@ def _class_named(name: str, base: Node | None) -> Any:
         return cls
     if len(moved := find_moved_classes(name)) == 1:
         return moved[0]
-    raise Invalid(f"class {name} not found in this process; import it at the top of the workflow's module")
+    raise Invalid(
+        f"class {name} not found in this process; import it at the top of the workflow's module"
+    )
 
 
 def _defaults(cls: Any, attributes: dict[str, Any]) -> dict[str, Any]:
     """Return the defaults of the fields that were added to a class after its instance was recorded."""
     if dataclasses.is_dataclass(cls):
-        fields: list[Any] = [field for field in dataclasses.fields(cls) if field.name not in attributes]
-        defaults = {field.name: field.default for field in fields if field.default is not dataclasses.MISSING}
-        return defaults | {field.name: field.default_factory() for field in fields if callable(field.default_factory)}
-    added = {name: field for name, field in getattr(cls, "__pydantic_fields__", {}).items() if name not in attributes}
+        fields: list[Any] = [
+            field for field in dataclasses.fields(cls) if field.name not in attributes
+        ]
+        defaults = {
+            field.name: field.default
+            for field in fields
+            if field.default is not dataclasses.MISSING
+        }
+        return defaults | {
+            field.name: field.default_factory()
+            for field in fields
+            if callable(field.default_factory)
+        }
+    added = {
+        name: field
+        for name, field in getattr(cls, "__pydantic_fields__", {}).items()
+        if name not in attributes
+    }
     return {
         name: field.get_default(call_default_factory=True, validated_data=attributes)
         for name, field in added.items()

@@ -29,7 +29,9 @@ def encode(result: Any) -> bytes | None:
 def _pack(result: Any, *, exact: bool) -> bytes | None:
     """Return a result as JSON with a list of its types, or None if it cannot be stored."""
     with contextlib.suppress(Exception):
-        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)})
+        data, _ = _state.encode(
+            {PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)}
+        )
         decode(data)  # another process must be able to read it
         return data
     return None
@@ -47,12 +49,18 @@ def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
         if convert(decode(data), as_) == result:
             return data
     packed = _pack(result, exact=True)
-    return packed if packed and len(packed) <= max_size and json.loads(packed)[PACKED + "_types"] else data
+    return (
+        packed
+        if packed and len(packed) <= max_size and json.loads(packed)[PACKED + "_types"]
+        else data
+    )
 
 
 def decode(data: bytes, *, strict: bool = True) -> Any:
     """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
-    value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
+    value: Any = (
+        _state.decode(data, _state.JSON) if data else None
+    )  # `hawser effect resolve --done` needs no result
     return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
 
 

@@ -71,7 +71,9 @@ class SaveCache:
             self._encoded = _Encoded(b"", layout)
         else:
             self._encoded = (
-                _Encoded(data, layout, _layout.memory(layout), previous, tuple(copies)) if len(data) <= MAX_STATE else None
+                _Encoded(data, layout, _layout.memory(layout), previous, tuple(copies))
+                if len(data) <= MAX_STATE
+                else None
             )
             self._account()
         return data, _state.JSON
@@ -92,22 +94,34 @@ class SaveCache:
         if not MIN_RESUMED <= len(data) <= MAX_STATE or not self.base[1]:
             return hashlib.sha256(data).digest()
         same = _delta.common_prefix(last.data if last else self.base[1], data)
-        done, sha256 = (last.size, last.sha256.copy()) if last and last.size <= same else (0, hashlib.sha256())
+        done, sha256 = (
+            (last.size, last.sha256.copy()) if last and last.size <= same else (0, hashlib.sha256())
+        )
         sha256.update(view[done:same])
         self._hashed = _Hashed(data, same, sha256.copy())
         self._account()
         sha256.update(view[same:])
         return sha256.digest()
 
-    def delta(self, head: int, data: bytes, *, may_search: bool, hints: Sequence[tuple[int, int]] = ()) -> bytes | None:
+    def delta(
+        self, head: int, data: bytes, *, may_search: bool, hints: Sequence[tuple[int, int]] = ()
+    ) -> bytes | None:
         """Return a delta from version ``head`` to a state, or None.
 
         Unless ``may_search`` is set, the result is None if :meth:`encode` has copied nothing from that version. ``hints`` are
         pairs of offsets at which the two states probably begin to be equal.
         """
         (number, base), last = self.base, self._encoded
-        copies = last.copies if last and last.data is data and last.previous is base else _delta.copies_at(base, data, hints)
-        return _delta.encode(base, data, copies) if base and number == head and (copies or may_search) else None
+        copies = (
+            last.copies
+            if last and last.data is data and last.previous is base
+            else _delta.copies_at(base, data, hints)
+        )
+        return (
+            _delta.encode(base, data, copies)
+            if base and number == head and (copies or may_search)
+            else None
+        )
 
     def keep(self, number: int, data: bytes, *, may_search: bool) -> None:
         """Record the version on which the next save builds, and its state if :meth:`delta` can use it."""
@@ -116,8 +130,12 @@ class SaveCache:
             self.base = (number, b"")
             return
         if last and last.data:
-            self._encoded = last = _Encoded(data, last.layout, last.overhead) if last.data is data else None
-        is_kept = (may_search or (last is not None and last.data is data)) and len(data) <= MAX_STATE
+            self._encoded = last = (
+                _Encoded(data, last.layout, last.overhead) if last.data is data else None
+            )
+        is_kept = (may_search or (last is not None and last.data is data)) and len(
+            data
+        ) <= MAX_STATE
         self.base = (number, data if is_kept else b"")
         if hashed and (hashed.data is not data or not is_kept):
             self._hashed = None
@@ -125,7 +143,11 @@ class SaveCache:
 
     def _account(self) -> None:
         last, hashed = self._encoded, self._hashed
-        states = (self.base[1], hashed.data if hashed else b"", *((last.data, last.previous) if last else ()))
+        states = (
+            self.base[1],
+            hashed.data if hashed else b"",
+            *((last.data, last.previous) if last else ()),
+        )
         size = sum({id(state): len(state) for state in states}.values())
         _budget.charge(self, size and max(size + (last.overhead if last else 0), MIN_COST))
 
@@ -137,7 +159,9 @@ class _Budget:
     """
 
     def __init__(self) -> None:
-        self._costs: collections.OrderedDict[weakref.ref[SaveCache], int] = collections.OrderedDict()
+        self._costs: collections.OrderedDict[weakref.ref[SaveCache], int] = (
+            collections.OrderedDict()
+        )
         self._total = 0
         self.reset_lock()
 

@@ -30,10 +30,14 @@ class StateSchema:
     def verify(self, state: Any) -> None:
         """Raise Invalid if the program's check rejects a decoded state. The check may change the state."""
         try:
-            is_refused = self.check is not None and (result := self.check(state)) is not None and not result
+            is_refused = (
+                self.check is not None and (result := self.check(state)) is not None and not result
+            )
         except Exception as error:
             if is_transient(error):  # a transient error does not mean that the state is invalid
                 raise Unavailable(f"the state check could not finish: {error}") from error
-            raise Invalid(f"the check rejected the state: {type(error).__name__}: {error}") from error
+            raise Invalid(
+                f"the check rejected the state: {type(error).__name__}: {error}"
+            ) from error
         if is_refused:
             raise Invalid("the check rejected the state")

@@ -62,7 +62,9 @@ class Node:
         for name, child in self.attributes.items():
             yield "attribute", name, child
         if self.items and not isinstance(self.value, (set, frozenset)):
-            for key, child in self.items.items() if isinstance(self.items, dict) else enumerate(self.items):
+            for key, child in (
+                self.items.items() if isinstance(self.items, dict) else enumerate(self.items)
+            ):
                 yield "item", key, child
 
 
@@ -94,7 +96,9 @@ class Reader:
             except AttributeError:
                 continue
         if visibility is Visibility.PUBLIC and not private:
-            attributes = {name: part for name, part in attributes.items() if not is_private(cls, name)}
+            attributes = {
+                name: part for name, part in attributes.items() if not is_private(cls, name)
+            }
         return Node(value, attributes, _items(value))
 
     def is_client(self, node: Node) -> bool:
@@ -103,8 +107,15 @@ class Reader:
         if _is_declared_data(cls) or not _is_resource(cls):
             return False
         parts = list(node.attributes.values())
-        parts += [child for part in parts if (inner := self.read(part)) for _, _, child in inner.children()]
-        return any(_is_resource(type(part)) and type(part).__module__ not in LOCKS for part in parts)
+        parts += [
+            child
+            for part in parts
+            if (inner := self.read(part))
+            for _, _, child in inner.children()
+        ]
+        return any(
+            _is_resource(type(part)) and type(part).__module__ not in LOCKS for part in parts
+        )
 
     def is_opaque_or_client(self, value: Any) -> bool:
         """Report whether a snapshot ignores the contents of a value."""
@@ -112,15 +123,31 @@ class Reader:
         return not node or self.is_client(node)
 
     def _visibility(self, cls: type) -> Visibility:
-        if issubclass(cls, (type, enum.Enum, types.ModuleType, str, bytes, int, float, BaseException)):
+        if issubclass(
+            cls, (type, enum.Enum, types.ModuleType, str, bytes, int, float, BaseException)
+        ):
             return Visibility.OPAQUE
-        libraries = [base for base in cls.__mro__ if self._is_library(base) and (base is cls or base.__module__ != "contextlib")]
+        libraries = [
+            base
+            for base in cls.__mro__
+            if self._is_library(base) and (base is cls or base.__module__ != "contextlib")
+        ]
         if cls in libraries:
-            is_data = (_is_declared_data(cls) or issubclass(cls, LIBRARY_DATA)) and not _is_resource(cls)
-            return Visibility.PUBLIC if is_data and not cls.__module__.startswith("hawserdb.") else Visibility.OPAQUE
+            is_data = (
+                _is_declared_data(cls) or issubclass(cls, LIBRARY_DATA)
+            ) and not _is_resource(cls)
+            return (
+                Visibility.PUBLIC
+                if is_data and not cls.__module__.startswith("hawserdb.")
+                else Visibility.OPAQUE
+            )
         if any(map(_is_resource, libraries)):
             return Visibility.OPAQUE
-        stateful = [base for base in libraries if base.__module__ not in ("builtins", "abc", "typing", "collections.abc")]
+        stateful = [
+            base
+            for base in libraries
+            if base.__module__ not in ("builtins", "abc", "typing", "collections.abc")
+        ]
         return Visibility.PUBLIC if stateful and not _is_declared_data(cls) else Visibility.ALL
 
     def _is_library(self, cls: type) -> bool:
@@ -131,7 +158,11 @@ class Reader:
         if not file:
             return package in sys.stdlib_module_names
         path = pathlib.Path(file)
-        return package == "hawserdb" or STDLIB in path.parents or not {"site-packages", "dist-packages"}.isdisjoint(path.parts)
+        return (
+            package == "hawserdb"
+            or STDLIB in path.parents
+            or not {"site-packages", "dist-packages"}.isdisjoint(path.parts)
+        )
 
 
 class Snapshot:
@@ -175,7 +206,11 @@ class Snapshot:
             new = later.nodes.get(identity) or self.reader.read(old.value)
             if not new or identity in clients:
                 continue
-            is_same = old.checksum == new.checksum and _same(old.attributes, new.attributes) and _same(old.items, new.items)
+            is_same = (
+                old.checksum == new.checksum
+                and _same(old.attributes, new.attributes)
+                and _same(old.items, new.items)
+            )
             if not is_same and not self._is_internal(old, new, clients):
                 yield old, new
 
@@ -184,9 +219,15 @@ class Snapshot:
         lineage = self.lineage(old.value)
         if any(id(parent) in clients for parent, _, _ in lineage):
             return True
-        items = (child for node in (old, new) for kind, _, child in node.children() if kind == "item")
-        is_hidden = any(kind == "attribute" and key[:1] == "_" and key[:2] != "__" for _, kind, key in lineage)
-        return is_hidden and any(_is_resource(type(item)) and self.reader.is_opaque_or_client(item) for item in items)
+        items = (
+            child for node in (old, new) for kind, _, child in node.children() if kind == "item"
+        )
+        is_hidden = any(
+            kind == "attribute" and key[:1] == "_" and key[:2] != "__" for _, kind, key in lineage
+        )
+        return is_hidden and any(
+            _is_resource(type(item)) and self.reader.is_opaque_or_client(item) for item in items
+        )
 
     def revert(self) -> None:
         """Restore the contents of each changed object in place. Buffers keep their contents."""
@@ -200,13 +241,19 @@ class Snapshot:
 
 def application_packages(root: Any, workflow: str) -> set[str]:
     """Return the packages that define a workflow and the class of its context."""
-    modules = [workflow.partition(":")[0].rpartition("/")[2], *([] if _is_resource(type(root)) else [type(root).__module__])]
+    modules = [
+        workflow.partition(":")[0].rpartition("/")[2],
+        *([] if _is_resource(type(root)) else [type(root).__module__]),
+    ]
     return {module.partition(".")[0] for module in modules}
 
 
 def is_private(cls: type, name: str) -> bool:
     """Report whether an attribute is private or a cached property."""
-    is_hidden = name.startswith("_") and name not in ("__pydantic_extra__", "__pydantic_fields_set__")
+    is_hidden = name.startswith("_") and name not in (
+        "__pydantic_extra__",
+        "__pydantic_fields_set__",
+    )
     return is_hidden or isinstance(getattr(cls, name, None), functools.cached_property)
 
 
@@ -237,7 +284,9 @@ def set_items(target: Any, items: dict[Any, Any] | list[Any]) -> None:
 
 def container_of(cls: type) -> Any:
     """Return the built-in container that a class derives from, or object."""
-    return next((base for base in (collections.OrderedDict, *CONTAINERS) if issubclass(cls, base)), object)
+    return next(
+        (base for base in (collections.OrderedDict, *CONTAINERS) if issubclass(cls, base)), object
+    )
 
 
 def _items(value: Any) -> dict[Any, Any] | list[Any] | None:
@@ -253,20 +302,33 @@ def _same(old: dict[Any, Any] | list[Any] | None, new: dict[Any, Any] | list[Any
         return not old and not new
     if len(old) != len(new) or any(a is not b for a, b in zip(old, new, strict=True)):
         return False
-    return not (isinstance(old, dict) and isinstance(new, dict)) or all(new[key] is item for key, item in old.items())
+    return not (isinstance(old, dict) and isinstance(new, dict)) or all(
+        new[key] is item for key, item in old.items()
+    )
 
 
 def _slots(cls: type) -> dict[str, Any]:
     declared = (vars(base) for base in cls.__mro__ if "__slots__" in vars(base))
-    return {name: slot for names in declared for name, slot in names.items() if isinstance(slot, types.MemberDescriptorType)}
+    return {
+        name: slot
+        for names in declared
+        for name, slot in names.items()
+        if isinstance(slot, types.MemberDescriptorType)
+    }
 
 
 def _is_declared_data(cls: type) -> bool:
-    return dataclasses.is_dataclass(cls) or hasattr(cls, "__pydantic_fields__") or hasattr(cls, "__attrs_attrs__")
+    return (
+        dataclasses.is_dataclass(cls)
+        or hasattr(cls, "__pydantic_fields__")
+        or hasattr(cls, "__attrs_attrs__")
+    )
 
 
 def _is_resource(cls: type) -> bool:
-    return any(callable(getattr(cls, name, None)) for name in RESOURCE_METHODS) and not issubclass(cls, pathlib.PurePath)
+    return any(callable(getattr(cls, name, None)) for name in RESOURCE_METHODS) and not issubclass(
+        cls, pathlib.PurePath
+    )
 
 
 def _checksum(value: Any) -> bytes | None:

@@ -22,7 +22,9 @@ from .._base.signatures import hints_of, missing_type
 JSON, BYTES = "application/json", "application/octet-stream"
 BINARY = (bytes, bytearray, memoryview)
 
-_dumps = json.JSONEncoder(ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")).encode
+_dumps = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, check_circular=False, separators=(",", ":")
+).encode
 
 
 class _Unencodable(Exception):
@@ -66,7 +68,19 @@ def is_record(value: Any) -> bool:
     return dataclasses.is_dataclass(value) and not isinstance(value, _NOT_RECORDS)
 
 
-_NOT_RECORDS = (type, enum.Enum, str, int, float, Mapping, list, tuple, datetime.date, datetime.time, uuid.UUID)
+_NOT_RECORDS = (
+    type,
+    enum.Enum,
+    str,
+    int,
+    float,
+    Mapping,
+    list,
+    tuple,
+    datetime.date,
+    datetime.time,
+    uuid.UUID,
+)
 
 
 def _plain(value: Any) -> Any:
@@ -81,7 +95,9 @@ def _plain(value: Any) -> Any:
             try:
                 value.encode()
             except UnicodeEncodeError as cause:
-                raise _Unencodable(f"the string contains a lone surrogate at index {cause.start}") from None
+                raise _Unencodable(
+                    f"the string contains a lone surrogate at index {cause.start}"
+                ) from None
         return value
     if isinstance(value, int):
         return int(value)
@@ -98,11 +114,15 @@ def _plain(value: Any) -> Any:
     if isinstance(value, uuid.UUID):
         return str(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return {f.name: _inner(getattr(value, f.name), ".{}", f.name) for f in dataclasses.fields(value)}
+        return {
+            f.name: _inner(getattr(value, f.name), ".{}", f.name) for f in dataclasses.fields(value)
+        }
     dump = getattr(value, "model_dump", None)  # pydantic
     if callable(dump) and not isinstance(value, type):
         return _plain(dump(mode="json"))
-    raise _Unencodable(f"{type(value).__name__} is not JSON serializable{_HINTS.get(type(value), '')}")
+    raise _Unencodable(
+        f"{type(value).__name__} is not JSON serializable{_HINTS.get(type(value), '')}"
+    )
 
 
 _HINTS: dict[type, str] = {
@@ -186,7 +206,11 @@ def convert(value: Any, kind: Any) -> Any:
         if not isinstance(value, Mapping):
             raise TypeError(f"{kind.__name__} requires a JSON object, not {type(value).__name__}")
         hints = hints_of(kind)
-        known = {f.name: convert(value[f.name], hints[f.name]) for f in dataclasses.fields(kind) if f.init and f.name in value}
+        known = {
+            f.name: convert(value[f.name], hints[f.name])
+            for f in dataclasses.fields(kind)
+            if f.init and f.name in value
+        }
         return kind(**known)
     if issubclass(kind, enum.Enum):
         return kind(value)

@@ -34,8 +34,29 @@ T = TypeVar("T")
 
 # A subclass precedes its base.
 BASES: tuple[type, ...] = (
-    *(collections.defaultdict, collections.Counter, collections.OrderedDict, dict, list, tuple, set, frozenset, collections.deque),
-    *(str, bytes, bytearray, bool, int, float, complex, decimal.Decimal, fractions.Fraction, uuid.UUID),
+    *(
+        collections.defaultdict,
+        collections.Counter,
+        collections.OrderedDict,
+        dict,
+        list,
+        tuple,
+        set,
+        frozenset,
+        collections.deque,
+    ),
+    *(
+        str,
+        bytes,
+        bytearray,
+        bool,
+        int,
+        float,
+        complex,
+        decimal.Decimal,
+        fractions.Fraction,
+        uuid.UUID,
+    ),
     *(datetime.datetime, datetime.date, datetime.time, datetime.timedelta),
     *(pathlib.PosixPath, pathlib.WindowsPath, pathlib.PurePosixPath, pathlib.PureWindowsPath),
     Mapping,
@@ -62,12 +83,18 @@ class Unrecorded:
         self._message = f"{description} was not recorded; {ADVICE}"
 
     def __getattr__(self, name: str) -> NoReturn:
-        raise AttributeError(name) if name.startswith("__") or name == "_message" else Invalid(self._message)
+        raise (
+            AttributeError(name)
+            if name.startswith("__") or name == "_message"
+            else Invalid(self._message)
+        )
 
     def _reject(self, *_args: object, **_kwargs: object) -> NoReturn:
         raise Invalid(self._message)
 
-    __call__ = __bool__ = __len__ = __iter__ = __getitem__ = __setitem__ = __enter__ = __exit__ = __str__ = _reject
+    __call__ = __bool__ = __len__ = __iter__ = __getitem__ = __setitem__ = __enter__ = __exit__ = (
+        __str__
+    ) = _reject
     __eq__ = __lt__ = __gt__ = __le__ = __ge__ = _reject
     __hash__ = object.__hash__
 
@@ -84,7 +111,9 @@ class StandIn:
     __deepcopy__ = None  # the method of some bases would drop the attributes
 
     def __getattr__(self, name: str) -> NoReturn:
-        raise _MissingAttribute(f"attribute {name!r} is not available: {_not_restored(self._recorded_class)}")
+        raise _MissingAttribute(
+            f"attribute {name!r} is not available: {_not_restored(self._recorded_class)}"
+        )
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
         base: Any = type(self).__bases__[-1]
@@ -101,7 +130,14 @@ class _CaseInsensitive:
     def _stored_key(self: Any, key: Any) -> Any:
         if not isinstance(key, str) or dict.__contains__(self, key):
             return key
-        return next((stored for stored in self if isinstance(stored, str) and stored.lower() == key.lower()), key)
+        return next(
+            (
+                stored
+                for stored in self
+                if isinstance(stored, str) and stored.lower() == key.lower()
+            ),
+            key,
+        )
 
     def __getitem__(self: Any, key: Any) -> Any:
         return dict.__getitem__(self, self._stored_key(key))
@@ -117,7 +153,9 @@ class _NoDefaults:
     """Makes a stand-in explain why a missing key gets no default value."""
 
     def __missing__(self: Any, key: Any) -> NoReturn:
-        raise _MissingKey(f"key {key!r} has no default value: {_not_restored(self._recorded_class)}")
+        raise _MissingKey(
+            f"key {key!r} has no default value: {_not_restored(self._recorded_class)}"
+        )
 
 
 TRAITS = {"case-insensitive": _CaseInsensitive, "defaults": _NoDefaults}
@@ -135,7 +173,11 @@ def _not_restored(name: str) -> str:
 @_per_class
 def base_of(cls: type) -> type | None:
     """Return the supported type that a class extends. Enums, named tuples and numpy's types have formats of their own."""
-    if issubclass(cls, enum.Enum) or cls.__module__ == "numpy" or (issubclass(cls, tuple) and hasattr(cls, "_fields")):
+    if (
+        issubclass(cls, enum.Enum)
+        or cls.__module__ == "numpy"
+        or (issubclass(cls, tuple) and hasattr(cls, "_fields"))
+    ):
         return None
     return next((base for base in BASES if issubclass(cls, base)), None)
 
@@ -153,10 +195,17 @@ def traits_of(value: Any) -> list[str]:
         return list(value._recorded_traits)
     if not isinstance(value, Mapping):
         return []
-    traits = ["defaults"] if hasattr(type(value), "__missing__") and not isinstance(value, collections.Counter) else []
+    traits = (
+        ["defaults"]
+        if hasattr(type(value), "__missing__") and not isinstance(value, collections.Counter)
+        else []
+    )
     if isinstance(value, dict) or not traits:  # the probe must not create a key
         keys = {key for key, _ in value.items() if isinstance(key, str)}
-        probe = min((key.swapcase() for key in keys if key.isascii() and key.swapcase() not in keys), default=None)
+        probe = min(
+            (key.swapcase() for key in keys if key.isascii() and key.swapcase() not in keys),
+            default=None,
+        )
         with contextlib.suppress(Exception):
             if probe is not None and probe in value:
                 traits.append("case-insensitive")
@@ -169,7 +218,11 @@ def attributes_of(value: Any) -> dict[str, Any]:
     for name, slot in _slots(type(value)).items():
         with contextlib.suppress(AttributeError):
             attributes[name] = slot.__get__(value)
-    return {name: item for name, item in attributes.items() if isinstance(name, str) and not name.startswith("__")}
+    return {
+        name: item
+        for name, item in attributes.items()
+        if isinstance(name, str) and not name.startswith("__")
+    }
 
 
 def construction_of(value: Any) -> dict[str, Any]:
@@ -185,9 +238,13 @@ def construction_of(value: Any) -> dict[str, Any]:
     if _is_native(cls):
         return {"args": _constructor_args(value)}
     construction: dict[str, Any] = {"shares_dict": True} if _instance_dict(value) is value else {}
-    if issubclass(base, dict):  # a dict with several values per key stores other items than it yields
+    if issubclass(
+        base, dict
+    ):  # a dict with several values per key stores other items than it yields
         stored = dict(base.items(value))
-        if list(stored) != list(dict(value.items())) or not _are_same(list(stored.values()), items_of(value)):
+        if list(stored) != list(dict(value.items())) or not _are_same(
+            list(stored.values()), items_of(value)
+        ):
             construction["content"] = stored
     elif base in (list, tuple) and not _are_same(items := list(base.__iter__(value)), list(value)):
         construction["content"] = items
@@ -202,14 +259,20 @@ def is_value_class(factory: Any) -> bool:
     return is_record or issubclass(factory, (Collection, numbers.Number, datetime.timedelta))
 
 
-def rebuild(cls: Any, plain: Any, construction: Mapping[str, Any], attributes: Mapping[str, Any]) -> Any:
+def rebuild(
+    cls: Any, plain: Any, construction: Mapping[str, Any], attributes: Mapping[str, Any]
+) -> Any:
     """Return an instance of cls with the content of plain. Only a class that is implemented in C gets a constructor call.
 
     Raises:
         Invalid: The instance has different content, for example because an attribute was not recorded.
     """
     base: Any = base_of(cls)
-    value = cls(*construction["args"]) if _is_native(cls) else _allocate(cls, base, construction.get("content", plain))
+    value = (
+        cls(*construction["args"])
+        if _is_native(cls)
+        else _allocate(cls, base, construction.get("content", plain))
+    )
     if construction.get("shares_dict"):
         object.__setattr__(value, "__dict__", value)
     slots = _slots(cls)
@@ -240,7 +303,11 @@ def stand_in(name: str, plain: Any, traits: tuple[str, ...], attributes: Mapping
 @functools.lru_cache(maxsize=1024)
 def _stand_in_class(name: str, base: type, traits: tuple[str, ...]) -> type:
     log.warning("a value was restored as a plain %s: %s", base.__name__, _not_restored(name))
-    mixins = [TRAITS[trait] for trait in traits if trait in TRAITS and not (trait == "defaults" and hasattr(base, "__missing__"))]
+    mixins = [
+        TRAITS[trait]
+        for trait in traits
+        if trait in TRAITS and not (trait == "defaults" and hasattr(base, "__missing__"))
+    ]
     body = {"__module__": __name__, "_recorded_class": name, "_recorded_traits": traits}
     return type(f"StandIn[{name}]", (StandIn, *mixins, base), body)
 
@@ -260,11 +327,19 @@ def _allocate(cls: Any, base: Any, content: Any) -> Any:
         return base.__new__(cls, *base.__reduce_ex__(content, 4)[1])
     if base in (list, set, bytearray, collections.deque, uuid.UUID):
         value = base.__new__(cls)
-        args = (content, content.maxlen) if base is collections.deque else (content.hex,) if base is uuid.UUID else (content,)
+        args = (
+            (content, content.maxlen)
+            if base is collections.deque
+            else (content.hex,)
+            if base is uuid.UUID
+            else (content,)
+        )
         base.__init__(value, *args)
         return value
     value = base.__new__(cls, content)
-    if issubclass(base, pathlib.PurePath) and base.__init__ is not object.__init__:  # since Python 3.12
+    if (
+        issubclass(base, pathlib.PurePath) and base.__init__ is not object.__init__
+    ):  # since Python 3.12
         base.__init__(value, content)
     return value
 
@@ -290,12 +365,20 @@ def _added_classes(cls: type) -> list[type]:
 @_per_class
 def _is_native(cls: type) -> bool:
     """Report whether a class keeps state in C that its base does not have."""
-    return any(isinstance(vars(added).get("__new__"), types.BuiltinFunctionType) for added in _added_classes(cls))
+    return any(
+        isinstance(vars(added).get("__new__"), types.BuiltinFunctionType)
+        for added in _added_classes(cls)
+    )
 
 
 @_per_class
 def _slots(cls: type) -> dict[str, Any]:
-    members = (member for added in _added_classes(cls) if "__slots__" in vars(added) for member in vars(added).items())
+    members = (
+        member
+        for added in _added_classes(cls)
+        if "__slots__" in vars(added)
+        for member in vars(added).items()
+    )
     return {name: slot for name, slot in members if isinstance(slot, types.MemberDescriptorType)}
 
 

@@ -81,10 +81,14 @@ class UnknownFields:
                     fields[new.slot, name].append((new.value, old.unknown[name]))
 
         def with_fields(groups: Iterable[tuple[Path, str]]) -> bytes:
-            added = [(target, group[1], value) for group in groups for target, value in fields[group]]
+            added = [
+                (target, group[1], value) for group in groups for target, value in fields[group]
+            ]
             for target, name, value in added:
                 target[name] = value
-            merged = json.dumps(root, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+            merged = json.dumps(root, ensure_ascii=False, separators=(",", ":")).encode(
+                errors="backslashreplace"
+            )
             for target, name, _ in added:
                 del target[name]
             return merged
@@ -92,11 +96,18 @@ class UnknownFields:
         # A validator may read a field under a former name. That field is not unknown, and would override the step's value.
         merged, expected = with_fields(fields), self._decoded(data)
         if expected is None and self._decoded(merged) not in (None, data):
-            raise _ambiguous(*next(iter(fields)), "the class reads a field that it does not write, such as an alias")
+            raise _ambiguous(
+                *next(iter(fields)),
+                "the class reads a field that it does not write, such as an alias",
+            )
         if expected is None or self._decoded(merged) == expected:
             return merged
-        ignored = [group for group in fields if self._decoded(with_fields([group])) in (expected, None)]
-        if self._decoded(data) != expected:  # the class adds a time or a random value, so the comparisons show nothing
+        ignored = [
+            group for group in fields if self._decoded(with_fields([group])) in (expected, None)
+        ]
+        if (
+            self._decoded(data) != expected
+        ):  # the class adds a time or a random value, so the comparisons show nothing
             return merged
         if self._decoded(merged := with_fields(ignored)) != expected:
             raise _ambiguous(*ignored[0], "the changed state does not decode with it")
@@ -124,15 +135,28 @@ def _members(instance: Any, value: Any) -> dict[Any, Any]:
     if getattr(type(instance), "__pydantic_root_model__", False):
         return _members(instance.root, value)
     if isinstance(value, list):
-        is_encoded = isinstance(instance, (list, tuple, collections.deque)) and len(instance) == len(value)
+        is_encoded = isinstance(instance, (list, tuple, collections.deque)) and len(
+            instance
+        ) == len(value)
         return dict(enumerate(instance)) if is_encoded else {}
     if isinstance(instance, dict):
-        return {str(key.value if isinstance(key, enum.Enum) else key): item for key, item in instance.items()}
+        return {
+            str(key.value if isinstance(key, enum.Enum) else key): item
+            for key, item in instance.items()
+        }
     if dataclasses.is_dataclass(instance):
-        return {field.name: getattr(instance, field.name, None) for field in dataclasses.fields(instance)}
-    members: dict[str, Any] = getattr(instance, "__dict__", {})  # a computed field of a model creates a new object
+        return {
+            field.name: getattr(instance, field.name, None)
+            for field in dataclasses.fields(instance)
+        }
+    members: dict[str, Any] = getattr(
+        instance, "__dict__", {}
+    )  # a computed field of a model creates a new object
     if getattr(type(instance), "model_config", {}).get("serialize_by_alias"):
-        return {field.serialization_alias or name: members.get(name) for name, field in type(instance).model_fields.items()}
+        return {
+            field.serialization_alias or name: members.get(name)
+            for name, field in type(instance).model_fields.items()
+        }
     return members
 
 
@@ -140,7 +164,13 @@ def _objects(value: Any, instance: Any, path: Path) -> list[_Object]:
     """Return the objects in the JSON value of an instance. Each object precedes the objects in it."""
     found = [_Object(path, value, instance, json.dumps(value))] if isinstance(value, dict) else []
     members = _members(instance, value)
-    for key, item in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
+    for key, item in (
+        value.items()
+        if isinstance(value, dict)
+        else enumerate(value)
+        if isinstance(value, list)
+        else ()
+    ):
         if isinstance(item, (dict, list)):
             found += _objects(item, members.get(key), (*path, key))
     if isinstance(value, dict):
@@ -148,18 +178,26 @@ def _objects(value: Any, instance: Any, path: Path) -> list[_Object]:
     return found
 
 
-def _compare(stored: Any, known: Any, instance: Any, path: Path, *, is_in_model: bool) -> Iterator[tuple[Path, dict[str, Any]]]:
+def _compare(
+    stored: Any, known: Any, instance: Any, path: Path, *, is_in_model: bool
+) -> Iterator[tuple[Path, dict[str, Any]]]:
     """Yield the path and the unknown fields of each object in ``known`` that has any."""
     pairs: Iterable[tuple[str | int, Any, Any]] = ()
     if stored == known:
         return
     if isinstance(stored, dict) and isinstance(known, dict):
-        is_in_model = is_in_model or hasattr(instance, "model_dump")  # in a model, a dict may be a TypedDict
+        is_in_model = is_in_model or hasattr(
+            instance, "model_dump"
+        )  # in a model, a dict may be a TypedDict
         unknown = {name: value for name, value in stored.items() if name not in known}
         if unknown and (is_in_model or not isinstance(instance, dict)):
             yield path, unknown
-        fields = getattr(type(instance), "model_fields", {})  # another writer may have stored a field under its alias
-        by_name = stored | {name: stored[field.alias] for name, field in fields.items() if field.alias in unknown}
+        fields = getattr(
+            type(instance), "model_fields", {}
+        )  # another writer may have stored a field under its alias
+        by_name = stored | {
+            name: stored[field.alias] for name, field in fields.items() if field.alias in unknown
+        }
         pairs = [(name, by_name[name], value) for name, value in known.items() if name in by_name]
     elif isinstance(stored, list) and isinstance(known, list):
         pairs = zip(range(len(known)), _sources(stored, known, path), known, strict=False)
@@ -172,11 +210,17 @@ def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
     """Return the stored item for each decoded item, because a validator may sort or filter a list."""
 
     def agree(before: Any, after: dict[str, Any]) -> bool:
-        return isinstance(before, dict) and all(isinstance(v, (dict, list)) or before.get(k, v) == v for k, v in after.items())
+        return isinstance(before, dict) and all(
+            isinstance(v, (dict, list)) or before.get(k, v) == v for k, v in after.items()
+        )
 
     rest, sources = list(stored), []
     for item in known:
-        index = next((i for i, other in enumerate(rest) if agree(other, item)), None) if isinstance(item, dict) else None
+        index = (
+            next((i for i, other in enumerate(rest) if agree(other, item)), None)
+            if isinstance(item, dict)
+            else None
+        )
         if index is None:
             break
         sources.append(rest.pop(index))
@@ -184,16 +228,29 @@ def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
         return sources
     if len(stored) == len(known):
         return stored
-    before, after = ({name for item in items if isinstance(item, dict) for name in item} for items in (stored, known))
+    before, after = (
+        {name for item in items if isinstance(item, dict) for name in item}
+        for items in (stored, known)
+    )
     if after and before - after:
-        raise _ambiguous((*path, 0), min(before - after), "decoding changes both the length and the items of its list")
+        raise _ambiguous(
+            (*path, 0),
+            min(before - after),
+            "decoding changes both the length and the items of its list",
+        )
     return []
 
 
 def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
     """Return the predecessor of each new object that has one. Raise HawserError if an unknown field might be misplaced."""
-    counts = collections.Counter(id(old.instance) for old in olds)  # an instance that the state has twice identifies no place
-    by_id = {id(old.instance): old for old in olds if old.instance is not None and counts[id(old.instance)] == 1}
+    counts = collections.Counter(
+        id(old.instance) for old in olds
+    )  # an instance that the state has twice identifies no place
+    by_id = {
+        id(old.instance): old
+        for old in olds
+        if old.instance is not None and counts[id(old.instance)] == 1
+    }
     source = {new: by_id[id(new.instance)] for new in news if id(new.instance) in by_id}
     if news and not news[0].path and not olds[0].path:  # the state itself may be replaced
         source.setdefault(news[0], olds[0])
@@ -201,16 +258,26 @@ def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
     taken = set(identical)
 
     def check(old: _Object, reason: str) -> None:
-        if carrier := next((each for each in old.tree if each.unknown and each not in identical), None):
+        if carrier := next(
+            (each for each in old.tree if each.unknown and each not in identical), None
+        ):
             raise _ambiguous(carrier.path, next(iter(carrier.unknown)), reason)
 
-    keys: list[Callable[[_Object], object]] = [lambda each: (each.slot, each.text), lambda each: each.text]
+    keys: list[Callable[[_Object], object]] = [
+        lambda each: (each.slot, each.text),
+        lambda each: each.text,
+    ]
     for key in keys:  # equal copies in the same place or list, and then anywhere
-        for before, after in _groups(olds, news, key, lambda each: each not in taken and each not in source):
+        for before, after in _groups(
+            olds, news, key, lambda each: each not in taken and each not in source
+        ):
             by_path = {new.path: new for new in after}
             if all(old.path in by_path for old in before):
                 after = [by_path[old.path] for old in before]
-            elif len(after) > len(before) or len({repr([each.unknown for each in old.tree]) for old in before}) > 1:
+            elif (
+                len(after) > len(before)
+                or len({repr([each.unknown for each in old.tree]) for old in before}) > 1
+            ):
                 for old in before:
                     check(old, "the step moved or removed one of several equal objects")
             for old, new in zip(before, after, strict=False):
@@ -221,12 +288,17 @@ def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
     slots, names = {new.slot for new in added}, {name for new in added for name in new.value}
     for old in olds:
         if old not in taken and (old.slot in slots or not names.isdisjoint(old.value)):
-            check(old, "the step replaced its object, or removed that object and added a similar one")
+            check(
+                old, "the step replaced its object, or removed that object and added a similar one"
+            )
     return source
 
 
 def _groups(
-    olds: list[_Object], news: list[_Object], key: Callable[[_Object], object], is_free: Callable[[_Object], bool]
+    olds: list[_Object],
+    news: list[_Object],
+    key: Callable[[_Object], object],
+    is_free: Callable[[_Object], bool],
 ) -> Iterator[tuple[list[_Object], list[_Object]]]:
     """Yield the old and the new objects that are still free, for each key that has both. Outer objects come first."""
     groups = collections.defaultdict[object, tuple[list[_Object], list[_Object]]](lambda: ([], []))

@@ -62,7 +62,11 @@ SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
     "datetime": (datetime.datetime, datetime.datetime.isoformat, datetime.datetime.fromisoformat),
     "date": (datetime.date, datetime.date.isoformat, datetime.date.fromisoformat),
     "time": (datetime.time, datetime.time.isoformat, datetime.time.fromisoformat),
-    "timedelta": (datetime.timedelta, lambda t: [t.days, t.seconds, t.microseconds], lambda parts: datetime.timedelta(*parts)),
+    "timedelta": (
+        datetime.timedelta,
+        lambda t: [t.days, t.seconds, t.microseconds],
+        lambda parts: datetime.timedelta(*parts),
+    ),
     "path": (pathlib.Path, str, pathlib.Path),
     "posix path": (pathlib.PurePosixPath, str, pathlib.PurePosixPath),
     "windows path": (pathlib.PureWindowsPath, str, pathlib.PureWindowsPath),
@@ -99,7 +103,11 @@ class Values:
     """
 
     def __init__(
-        self, *, as_json: bool = False, edit: Callable[[str, Any], Any] = _unedited, keep_subclasses: bool = False
+        self,
+        *,
+        as_json: bool = False,
+        edit: Callable[[str, Any], Any] = _unedited,
+        keep_subclasses: bool = False,
     ) -> None:
         self._as_json, self._edit, self._keep_subclasses = as_json, edit, keep_subclasses
         self._classes = _Classes()
@@ -158,7 +166,10 @@ class Values:
         The search is bounded. If it gives up, the arguments count as changed.
         """
         encodings = [self._encode(arg) for arg in args]
-        if digest in (digest_of(encoded + suffix for _, encoded, suffix in encodings), digest_of(e[1] for e in encodings)):
+        if digest in (
+            digest_of(encoded + suffix for _, encoded, suffix in encodings),
+            digest_of(e[1] for e in encodings),
+        ):
             return True
         search = Search(self._to_json, compact=self._as_json)
         try:
@@ -172,11 +183,20 @@ class Values:
         return _Writer(self._classes, self._edit, self._keep_subclasses)
 
     def _to_json(self, value: Any) -> Any:
-        return json.loads(_state.encode([value])[0])[0] if self._as_json else self._writer().write(value, (), exact=True)
+        return (
+            json.loads(_state.encode([value])[0])[0]
+            if self._as_json
+            else self._writer().write(value, (), exact=True)
+        )
 
     def _encode(self, arg: Any) -> tuple[Any, bytes, bytes]:
         """Return an argument's JSON data, its bytes in a digest, and the bytes for the state of its subclass instances."""
-        if type(arg) in SCALARS and self._edit is _unedited and not self._as_json and _is_plain(arg):
+        if (
+            type(arg) in SCALARS
+            and self._edit is _unedited
+            and not self._as_json
+            and _is_plain(arg)
+        ):
             return arg, _sorted_json(arg).encode(), b""
         try:
             if self._as_json:
@@ -185,7 +205,9 @@ class Values:
             packed = self.pack("", arg, "")
         except Invalid:
             return None, type(arg).__qualname__.encode(), b""
-        states = (_public_state(entry[3]) for entry in packed.get("_types", ()) if entry[1] == "subclass")
+        states = (
+            _public_state(entry[3]) for entry in packed.get("_types", ()) if entry[1] == "subclass"
+        )
         return packed[""], _sorted_json(packed[""]).encode(), "".join(sorted(states)).encode()
 
 
@@ -194,7 +216,9 @@ def _public_state(state: Mapping[str, Any]) -> str:
     public = {
         name: packed[""]
         for name, packed in state.get("attributes", {}).items()
-        if packed and not name.startswith("_") and not any(entry[1] == "item" for entry in packed.get("_types", ()))
+        if packed
+        and not name.startswith("_")
+        and not any(entry[1] == "item" for entry in packed.get("_types", ()))
     }
     return _sorted_json(public) if public else ""
 
@@ -227,7 +251,9 @@ class _Classes:
                 f"class {name} may have moved to {names}; import the correct class in module {module}, and load that module"
             )
         if not candidates:
-            raise Invalid(f"class {name} not found in this process; import it at the top of the workflow's module")
+            raise Invalid(
+                f"class {name} not found in this process; import it at the top of the workflow's module"
+            )
         return candidates[0]
 
 
@@ -239,10 +265,14 @@ class _Writer:
     edit: Callable[[str, Any], Any]
     keep_subclasses: bool
     types: list[Any] = dataclasses.field(default_factory=list)
-    ancestors: set[int] = dataclasses.field(default_factory=set)  # ids of the values that are being written
+    ancestors: set[int] = dataclasses.field(
+        default_factory=set
+    )  # ids of the values that are being written
     # These are set while the state of a subclass instance is written.
     depth: int = 0
-    items: dict[int, int] = dataclasses.field(default_factory=dict)  # the index of each of the instance's items, by id
+    items: dict[int, int] = dataclasses.field(
+        default_factory=dict
+    )  # the index of each of the instance's items, by id
     keys: frozenset[str] = frozenset()  # the instance's keys in lower case
 
     def pack(self, name: str, value: Any, *, exact: bool = True) -> dict[str, Any]:
@@ -252,7 +282,12 @@ class _Writer:
 
     def write(self, value: Any, path: Path, exact: bool) -> Any:
         """Return the JSON of a value, and add its types. A tuple becomes a list, unless it is part of an ``exact`` value."""
-        if type(value) in SCALARS and self.edit is _unedited and not self.depth and _is_plain(value):
+        if (
+            type(value) in SCALARS
+            and self.edit is _unedited
+            and not self.depth
+            and _is_plain(value)
+        ):
             return value
         name = str(path[-1]) if path else ""
         value = self.edit(name, value)
@@ -271,7 +306,11 @@ class _Writer:
             if not _is_subclass(value):
                 return self._write_base(value, path, exact)
             data = self._write_base(value, path, exact=True)
-            name = value._recorded_class if isinstance(value, _subclasses.StandIn) else self._name(value)
+            name = (
+                value._recorded_class
+                if isinstance(value, _subclasses.StandIn)
+                else self._name(value)
+            )
             self.types.append([list(path), "subclass", name, self._state_of(value)])
             return data
         finally:
@@ -289,7 +328,9 @@ class _Writer:
                 and all(type(key) is str and _is_plain(key) for key in value)
             ):
                 return {key: self.write(item, (*path, key), exact) for key, item in value.items()}
-            if isinstance(value, list) or (isinstance(value, tuple) and not exact and not hasattr(value, "_fields")):
+            if isinstance(value, list) or (
+                isinstance(value, tuple) and not exact and not hasattr(value, "_fields")
+            ):
                 return [self.write(item, (*path, i), exact) for i, item in enumerate(value)]
         kind, inner = self._split(value, path)
         data = self.write(inner, path, exact=True)
@@ -306,14 +347,23 @@ class _Writer:
             state["traits"] = traits
         if isinstance(value, collections.defaultdict) and value.default_factory is not None:
             factory: Any = value.default_factory
-            state["factory"] = self.classes.name(factory) if _subclasses.is_value_class(factory) else ""
+            state["factory"] = (
+                self.classes.name(factory) if _subclasses.is_value_class(factory) else ""
+            )
         if base is None or (base is Mapping and self.edit is not _unedited):
             return state  # the attributes of a mapping repeat its items in a form that edit does not know
         live_items = _subclasses.items_of(value)  # the reference keeps their ids valid
         items = {id(item): i for i, item in enumerate(live_items) if not _is_small(item)}
-        keys = frozenset(str(key).lower() for key in value) if isinstance(value, Mapping) else frozenset()
+        keys = (
+            frozenset(str(key).lower() for key in value)
+            if isinstance(value, Mapping)
+            else frozenset()
+        )
         inner = dataclasses.replace(self, depth=self.depth + 1, items=items, keys=keys)
-        attributes = {name: inner._try_pack(name, item) for name, item in _subclasses.attributes_of(value).items()}
+        attributes = {
+            name: inner._try_pack(name, item)
+            for name, item in _subclasses.attributes_of(value).items()
+        }
         if attributes:
             state["attributes"] = attributes
         with contextlib.suppress(Exception):
@@ -327,7 +377,11 @@ class _Writer:
         return None
 
     def _is_credential(self, name: str, value: Any) -> bool:
-        return value is not None and bool(_subclasses.CREDENTIAL.search(name)) and name.lower() not in self.keys
+        return (
+            value is not None
+            and bool(_subclasses.CREDENTIAL.search(name))
+            and name.lower() not in self.keys
+        )
 
     def _split(self, value: Any, path: Path) -> tuple[list[Any], Any]:
         """Return the kind of a value with its details, and a simpler value that represents it."""
@@ -339,7 +393,11 @@ class _Writer:
                 if self._can_keep(value.value)
                 else (["member", self._name(value)], value.name)
             )
-        if isinstance(value, datetime.datetime) and isinstance(value.tzinfo, zoneinfo.ZoneInfo) and value.tzinfo.key:
+        if (
+            isinstance(value, datetime.datetime)
+            and isinstance(value.tzinfo, zoneinfo.ZoneInfo)
+            and value.tzinfo.key
+        ):
             return ["zoned", value.tzinfo.key, value.fold], value.isoformat()
         for kind, (base, write, _) in SIMPLE.items():
             if isinstance(value, base):
@@ -349,16 +407,22 @@ class _Writer:
                 return ["tuple"], list(value)
             return ["named tuple", self._name(value), *self._detail(value._fields)], list(value)
         if isinstance(value, (set, frozenset)):
-            items = sorted(value, key=lambda item: _sorted_json(self._scratch().write(item, path, exact=True)))
+            items = sorted(
+                value, key=lambda item: _sorted_json(self._scratch().write(item, path, exact=True))
+            )
             return ["set" if isinstance(value, set) else "frozenset"], items
         if isinstance(value, collections.deque):
             return ["deque", value.maxlen], list(value)
         if isinstance(value, Mapping):
-            return _kind_of_mapping(value), [[key, self.edit(str(key), item)] for key, item in value.items()]
+            return _kind_of_mapping(value), [
+                [key, self.edit(str(key), item)] for key, item in value.items()
+            ]
         if dataclasses.is_dataclass(type(value)):
             fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
             extras = {
-                name: item for name, item in getattr(value, "__dict__", {}).items() if name not in fields and self._can_keep(item)
+                name: item
+                for name, item in getattr(value, "__dict__", {}).items()
+                if name not in fields and self._can_keep(item)
             }
             return ["dataclass", self._name(value), *self._detail(extras)], {**fields, **extras}
         if hasattr(type(value), "model_construct"):
@@ -369,7 +433,10 @@ class _Writer:
 
     def _split_model(self, model: Any) -> tuple[list[Any], Any]:
         """Split a pydantic model into its fields. If a field, such as a URL, cannot be stored, use the model's own JSON."""
-        fields = dict(model.__pydantic_extra__ or {}, **{name: getattr(model, name) for name in type(model).model_fields})
+        fields = dict(
+            model.__pydantic_extra__ or {},
+            **{name: getattr(model, name) for name in type(model).model_fields},
+        )
         if not self._can_keep(fields):
             with contextlib.suppress(Exception):
                 text = model.model_dump_json(by_alias=True, round_trip=True)
@@ -416,7 +483,9 @@ class _Reader:
             except Exception as error:
                 if self.strict:
                     reason = error if isinstance(error, Invalid) else type(error).__name__
-                    raise Invalid(f"{_place(path)}: the {kind} cannot be restored: {reason}") from error
+                    raise Invalid(
+                        f"{_place(path)}: the {kind} cannot be restored: {reason}"
+                    ) from error
         return root[0]
 
     def _read(self, data: Any, kind: str, *details: Any) -> Any:
@@ -428,7 +497,9 @@ class _Reader:
         if kind == "json":
             return data
         if kind == "zoned":
-            return datetime.datetime.fromisoformat(data).replace(tzinfo=zoneinfo.ZoneInfo(details[0]), fold=details[1])
+            return datetime.datetime.fromisoformat(data).replace(
+                tzinfo=zoneinfo.ZoneInfo(details[0]), fold=details[1]
+            )
         if kind == "numpy":
             return importlib.import_module("numpy").array(data, details[0]).reshape(details[1])[()]
         if kind == "item":
@@ -443,7 +514,9 @@ class _Reader:
                 return kind != "model" or not missing_fields(cls, data)
             return False
 
-        return _instance(self.classes.find(name, fits), kind, data, names, checks_fields=self.checks_fields)
+        return _instance(
+            self.classes.find(name, fits), kind, data, names, checks_fields=self.checks_fields
+        )
 
     def _read_subclass(self, plain: Any, name: str, state: Mapping[str, Any]) -> Any:
         """Return an instance of a subclass, or a stand-in. A program that only uses the base type must not fail."""
@@ -462,7 +535,9 @@ class _Reader:
 
         with contextlib.suppress(Exception):
             if "construction" in state and fits(cls := self.classes.find(name, fits)):
-                return _subclasses.rebuild(cls, plain, inner.unpack("", state["construction"]), attributes)
+                return _subclasses.rebuild(
+                    cls, plain, inner.unpack("", state["construction"]), attributes
+                )
         traits = tuple(state.get("traits", ()))
         if plain is None or isinstance(plain, bool) or not (self.strict or traits):
             return plain
@@ -473,12 +548,18 @@ class _Reader:
         if name is None:
             return None
         with contextlib.suppress(Invalid):
-            if name and _subclasses.is_value_class(factory := self.classes.find(name, _subclasses.is_value_class)):
+            if name and _subclasses.is_value_class(
+                factory := self.classes.find(name, _subclasses.is_value_class)
+            ):
                 return factory
-        return _subclasses.Unrecorded("a key is missing, and the default factory of the defaultdict").reject_missing_key
+        return _subclasses.Unrecorded(
+            "a key is missing, and the default factory of the defaultdict"
+        ).reject_missing_key
 
 
-def _instance(cls: Any, kind: str, data: Any, names: list[str] | None, *, checks_fields: bool) -> Any:
+def _instance(
+    cls: Any, kind: str, data: Any, names: list[str] | None, *, checks_fields: bool
+) -> Any:
     """Return an instance of a user's class. A field that the class has gained gets its default."""
     if kind == "enum" and issubclass(cls, enum.Enum):
         return cls(data)
@@ -487,7 +568,11 @@ def _instance(cls: Any, kind: str, data: Any, names: list[str] | None, *, checks
     if kind == "named tuple" and issubclass(cls, tuple):
         return _named_tuple(cls, data, names, checks_fields=checks_fields)
     if kind == "dataclass" and isinstance(cls, type) and dataclasses.is_dataclass(cls):
-        _check_fields(cls, missing_fields(cls, data), unknown_fields(cls, data, names) if checks_fields else [])
+        _check_fields(
+            cls,
+            missing_fields(cls, data),
+            unknown_fields(cls, data, names) if checks_fields else [],
+        )
         instance = object.__new__(cls)
         for name, item in with_defaults(cls, data).items():
             object.__setattr__(instance, name, item)
@@ -496,12 +581,18 @@ def _instance(cls: Any, kind: str, data: Any, names: list[str] | None, *, checks
         _check_fields(cls, [], unknown_fields(cls, data) if checks_fields else [])
         values = with_defaults(cls, data)
         model = cls.model_construct(_fields_set=set(names or ()), **values)
-        vars(model).update({name: values[name] for name in cls.model_fields if name in values})  # an alias may name another field
+        vars(model).update(
+            {name: values[name] for name in cls.model_fields if name in values}
+        )  # an alias may name another field
         return model
     if kind == "model json" and hasattr(cls, "model_construct"):
         model = cls.model_validate_json(json.dumps(data))
         if checks_fields:
-            _check_fields(cls, [], _lost_keys(data, json.loads(model.model_dump_json(by_alias=True, round_trip=True))))
+            _check_fields(
+                cls,
+                [],
+                _lost_keys(data, json.loads(model.model_dump_json(by_alias=True, round_trip=True))),
+            )
         return model
     raise Invalid(f"{name_of(cls)} is not of the recorded kind ({kind})")
 
@@ -509,7 +600,11 @@ def _instance(cls: Any, kind: str, data: Any, names: list[str] | None, *, checks
 def _named_tuple(cls: Any, data: list[Any], names: list[str] | None, *, checks_fields: bool) -> Any:
     """Return a named tuple. Items are matched by position if their names were not recorded, or if a field was renamed."""
     fields = list(fields_of(cls))
-    unknown = unknown_fields(cls, names) if names else [f"#{i + 1}" for i in range(len(fields), len(data))]
+    unknown = (
+        unknown_fields(cls, names)
+        if names
+        else [f"#{i + 1}" for i in range(len(fields), len(data))]
+    )
     _check_fields(cls, [], unknown if checks_fields or (names and len(data) != len(fields)) else [])
     if unknown:
         return tuple.__new__(cls, data)
@@ -521,7 +616,9 @@ def _named_tuple(cls: Any, data: list[Any], names: list[str] | None, *, checks_f
 
 def _check_fields(cls: type, missing: list[str], unknown: list[str]) -> None:
     if missing:
-        raise Invalid(f"field {missing[0]!r} of {name_of(cls)} was not recorded; give the field a default")
+        raise Invalid(
+            f"field {missing[0]!r} of {name_of(cls)} was not recorded; give the field a default"
+        )
     if unknown:
         raise Invalid(f"class {name_of(cls)} lacks the recorded field {unknown[0]!r}")
 
@@ -529,9 +626,15 @@ def _check_fields(cls: type, missing: list[str], unknown: list[str]) -> None:
 def _lost_keys(recorded: Any, restored: Any) -> list[str]:
     """Return the keys of recorded JSON, at any depth, that restored JSON lacks."""
     if isinstance(recorded, dict) and isinstance(restored, dict):
-        return [lost for key, item in recorded.items() for lost in (_lost_keys(item, restored[key]) if key in restored else [key])]
+        return [
+            lost
+            for key, item in recorded.items()
+            for lost in (_lost_keys(item, restored[key]) if key in restored else [key])
+        ]
     if isinstance(recorded, list) and isinstance(restored, list):
-        return [lost for pair in zip(recorded, restored, strict=False) for lost in _lost_keys(*pair)]
+        return [
+            lost for pair in zip(recorded, restored, strict=False) for lost in _lost_keys(*pair)
+        ]
     return []
 
 
@@ -542,7 +645,11 @@ def _is_subclass(value: Any) -> bool:
         return _kind_of_mapping(value) == ["dict"]
     if base := _subclasses.base_of(cls):
         return cls is not base
-    is_supported = isinstance(value, enum.Enum) or dataclasses.is_dataclass(cls) or hasattr(cls, "model_construct")
+    is_supported = (
+        isinstance(value, enum.Enum)
+        or dataclasses.is_dataclass(cls)
+        or hasattr(cls, "model_construct")
+    )
     return not is_supported and hasattr(cls, "model_dump")
 
 
@@ -552,7 +659,11 @@ def _is_small(value: Any) -> bool:
 
 
 def _kind_of_mapping(value: Mapping[Any, Any]) -> list[Any]:
-    if isinstance(value, collections.defaultdict) and (factory := value.default_factory) and factory in FACTORIES.values():
+    if (
+        isinstance(value, collections.defaultdict)
+        and (factory := value.default_factory)
+        and factory in FACTORIES.values()
+    ):
         return ["defaultdict", factory.__name__]
     if isinstance(value, collections.Counter):
         return ["counter"]

@@ -15,7 +15,9 @@ from .journal import Journal
 
 W = TypeVar("W", bound=Hashable)
 
-SIMULTANEOUS = 0.1  # seconds within which two times count as equal; a worker only estimates the cluster's time
+SIMULTANEOUS = (
+    0.1  # seconds within which two times count as equal; a worker only estimates the cluster's time
+)
 
 
 class Agenda(Generic[W]):
@@ -60,4 +62,7 @@ class Agenda(Generic[W]):
         if self.listeners and self.arrival() < limit:
             yield from self.listeners
         else:
-            yield from (wait for _, _, wait in itertools.takewhile(lambda entry: entry[0] <= limit, self._sorted))
+            yield from (
+                wait
+                for _, _, wait in itertools.takewhile(lambda entry: entry[0] <= limit, self._sorted)
+            )

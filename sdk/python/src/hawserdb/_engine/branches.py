@@ -54,13 +54,18 @@ class Branches:
         """Return the state of the branch whose last operation has a key."""
         return self._points.get(previous) or Point()
 
-    def locate(self, previous: str, branch: Branch, *, is_side: bool, is_wait: bool = False) -> Record:
+    def locate(
+        self, previous: str, branch: Branch, *, is_side: bool, is_wait: bool = False
+    ) -> Record:
         """Return the fields for a new operation."""
         point = self.point(previous)
         place = (point.place if self._waits.any_after(point.place) else self._places) + is_wait
         self._places = max(self._places, place)
         fields = {"anchor": point.anchor, "place": place, "side": is_side}
-        found = {"lead": self._scope.lead(point.time), **{name: value for name, value in fields.items() if value}}
+        found = {
+            "lead": self._scope.lead(point.time),
+            **{name: value for name, value in fields.items() if value},
+        }
         return found | {"branch": branch.name} if branch.name else found
 
     def advance(self, previous: str, key: str, record: Record, *, is_anchor: bool) -> None:
@@ -79,5 +84,9 @@ class Branches:
         for each in found:  # the list grows
             yield each
             if includes_free and len(found) <= 2 * MAX_DISTANCE:
-                questions = (name for name in self._questions.get(each, ()) if name not in self._scope.reached)
+                questions = (
+                    name
+                    for name in self._questions.get(each, ())
+                    if name not in self._scope.reached
+                )
                 found += map(short_digest, [*self._calls.after(each, program), *questions])

@@ -38,7 +38,9 @@ class Save(Command):
     """Store the journal. Reply: Done."""
 
     record: Record  # the operation's new record
-    attempt: str = ""  # set if the record ends this attempt, and is worth storing even after the run is lost
+    attempt: str = (
+        ""  # set if the record ends this attempt, and is worth storing even after the run is lost
+    )
 
 
 @dataclass(slots=True)

@@ -18,9 +18,15 @@ from .scope import Scope, Shared, Step
 class Engine:
     """One execution of a run. It is not safe for concurrent use. Equal journals and events give equal commands."""
 
-    def __init__(self, journal: Journal, code: Code, settings: Settings, nonce: str, now: float) -> None:
+    def __init__(
+        self, journal: Journal, code: Code, settings: Settings, nonce: str, now: float
+    ) -> None:
         records = journal.steps()
-        interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
+        interrupted = {
+            key
+            for key, record in records.items()
+            if "began" in record and "cancelled" not in record
+        }
         self.shared = Shared(journal, code, settings, nonce, now, interrupted)
         self.root = self._scope(records, "")
         """The scope of the workflow's function."""
@@ -31,15 +37,21 @@ class Engine:
         return self._scope(self.shared.journal.steps_inside(outer), outer)
 
     def _scope(self, records: Records, outer: str) -> Scope:
-        return (Matcher if self.shared.journal.format >= 4 else LegacyScope)(self.shared, records, outer)
+        return (Matcher if self.shared.journal.format >= 4 else LegacyScope)(
+            self.shared, records, outer
+        )
 
-    def apply(self, subject: Step | Scope, event: Event, now: float) -> list[tuple[Step | Scope, Command]]:
+    def apply(
+        self, subject: Step | Scope, event: Event, now: float
+    ) -> list[tuple[Step | Scope, Command]]:
         """Apply an event of a step or a scope at a monotonic time, and return commands, each with its subject.
 
         A step has at most one command in progress. A step that gets none is held, until a later event continues it.
         """
         self.shared.now, woken = now, self.shared.woken
-        command = _of_step(subject, event) if isinstance(subject, Step) else _of_scope(subject, event)
+        command = (
+            _of_step(subject, event) if isinstance(subject, Step) else _of_scope(subject, event)
+        )
         commands = [(subject, command)] if command else []
         while woken:
             if command := _continue(step := woken.popleft(), None):

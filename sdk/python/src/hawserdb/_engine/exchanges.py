@@ -19,13 +19,17 @@ OUTCOME = ("result", "error", "child", "answer")
 def exchange_question(name: str) -> str:
     """Return the question whether unnumbered branches may get the outcomes of equal operations in their order of arrival."""
     branches = "Branches that a replay cannot tell apart"
-    return f"{branches} have made equal calls of {name!r}, and may get each other's results. Continue?"
+    return (
+        f"{branches} have made equal calls of {name!r}, and may get each other's results. Continue?"
+    )
 
 
 def is_ambiguous(records: Sequence[Mapping[str, object]]) -> bool:
     """Report whether records of unnumbered branches belong to several branches, and have different outcomes."""
     outcomes = [only(record, *OUTCOME) for record in records]
-    return len({record["branch"] for record in records}) > 1 and any(each != outcomes[0] for each in outcomes)
+    return len({record["branch"] for record in records}) > 1 and any(
+        each != outcomes[0] for each in outcomes
+    )
 
 
 class Exchanges:

@@ -13,13 +13,28 @@ from .branches import Branches
 from .calls import Calls
 from .commands import Ask, ReadClock
 from .events import Flow
-from .journal import KEEP_OR_AGAIN, Records, add_fields, has_outcome, only, recorded_with, short_digest, without
+from .journal import (
+    KEEP_OR_AGAIN,
+    Records,
+    add_fields,
+    has_outcome,
+    only,
+    recorded_with,
+    short_digest,
+    without,
+)
 from .keys import Keys
 from .operation import Deadline, Kind, Program
 from .scope import Scope, Step
 from .waits import Identity, Waits, deadline_of, field_of, has_message, identity_of
 
-LOCATION = ("anchor", "place", "wait", "since", "lent")  # the fields that a record keeps, whichever operation takes it
+LOCATION = (
+    "anchor",
+    "place",
+    "wait",
+    "since",
+    "lent",
+)  # the fields that a record keeps, whichever operation takes it
 
 
 class Identities:
@@ -27,11 +42,15 @@ class Identities:
 
     def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
         self._scope, self._journal, self._last = scope, scope.journal, [*records][-1:]
-        self.calls = Calls(scope, {key: record for key, record in records.items() if "fn" in record}, dormant)
+        self.calls = Calls(
+            scope, {key: record for key, record in records.items() if "fn" in record}, dormant
+        )
         self._waits = Waits(scope, records, dormant)
         self.keys = Keys(scope, records, dormant)
         self.branches = Branches(scope, records, self.calls, self._waits)
-        self._replaceable: dict[Step, list[str]] = {}  # the records that each wait without one may replace
+        self._replaceable: dict[
+            Step, list[str]
+        ] = {}  # the records that each wait without one may replace
         self._borrowers: dict[Identity, list[Step]] = {}  # by the identity of the borrowed record
 
     def identify(self, step: Step) -> bool:
@@ -70,16 +89,24 @@ class Identities:
         if op.once:
             base["once"] = True
         if len(op.origin.namesakes) > 1:
-            base["others"] = [short_digest(name) for name in op.origin.namesakes if name != op.function]
+            base["others"] = [
+                short_digest(name) for name in op.origin.namesakes if name != op.function
+            ]
         if op.origin.state:
             base["state"] = [op.origin.owner, op.origin.state]
-        if op.is_side or op.kind is Kind.RECEIVE or op.kind is (Kind.SLEEP if op.has_key else Kind.STEP):
+        if (
+            op.is_side
+            or op.kind is Kind.RECEIVE
+            or op.kind is (Kind.SLEEP if op.has_key else Kind.STEP)
+        ):
             base["code"] = self._scope.shared.code.digest
 
     def _named_key(self, step: Step) -> str:
         """Return the key for the program's name of a step. It differs if an operation without a key has got that name."""
         key = self._scope.prefix + step.op.name
-        while (record := self._journal.step(key)) and ("wait" in record or ("call" in record and record["fn"] != step.op.function)):
+        while (record := self._journal.step(key)) and (
+            "wait" in record or ("call" in record and record["fn"] != step.op.function)
+        ):
             key += "'"
         return key
 
@@ -91,8 +118,17 @@ class Identities:
         if not op.is_wait:
             return self.calls.similar(op, step.base.get("anchor", ""), program)
         point, identity = self.branches.point(op.previous), identity_of(step.base)
-        searches = (self.branches.nearby(point.anchor, program, includes_free=is_wide) for is_wide in (False, True))
-        return next(filter(None, (self._waits.lender(op, identity, anchors, point.place) for anchors in searches)), "")
+        searches = (
+            self.branches.nearby(point.anchor, program, includes_free=is_wide)
+            for is_wide in (False, True)
+        )
+        return next(
+            filter(
+                None,
+                (self._waits.lender(op, identity, anchors, point.place) for anchors in searches),
+            ),
+            "",
+        )
 
     def is_certain(self, step: Step) -> bool:
         """Report whether no other branch will take the result of :meth:`similar`."""
@@ -129,7 +165,11 @@ class Identities:
         if "lent" in record:  # its outcome is the borrower's
             self._journal.put(key, step.base | only(record, "place", "since"))
         else:
-            self._journal.put(key, without(record, "after", "timers") | ({"shared": True} if has_message(record) else {}))
+            self._journal.put(
+                key,
+                without(record, "after", "timers")
+                | ({"shared": True} if has_message(record) else {}),
+            )
         return key
 
     def replaced_by(self, step: Step) -> list[str]:
@@ -146,23 +186,33 @@ class Identities:
         """Make a free record the record of a new wait, because a person has decided that they are the same."""
         record = self._journal.step(key) or {}
         self._waits.take(key)
-        kept = only(record, "args", "lead", "in") | {"result": None} if "wait" in record else record  # a rollback restores its key
+        kept = (
+            only(record, "args", "lead", "in") | {"result": None} if "wait" in record else record
+        )  # a rollback restores its key
         self._journal.put(key, kept | {"optional": True})
         self._journal.put(step.key, record)
         step.base |= only(record, "place", "since")
         if "wait" in step.base and "wait" in record and not has_message(record):
             yield from self._change_deadline(step)
-        self._journal.put(step.key, without(step.record, *LOCATION, "line", "repeat", "side", "branch", "timers") | step.base)
+        self._journal.put(
+            step.key,
+            without(step.record, *LOCATION, "line", "repeat", "side", "branch", "timers")
+            | step.base,
+        )
 
     def adjust(self, step: Step) -> Flow[None]:
         """Make the record of a wait fit the wait that has taken it."""
         record, journal = step.record, self._journal
         if "shared" in record:
             answer = yield Ask(
-                kinds.MISMATCH, recorded_with(step.key, "a message that an added receive has got too"), KEEP_OR_AGAIN
+                kinds.MISMATCH,
+                recorded_with(step.key, "a message that an added receive has got too"),
+                KEEP_OR_AGAIN,
             )
             step.base.pop("since", None)
-            journal.put(step.key, without(record, "shared") if answer.word == "keep" else dict(step.base))
+            journal.put(
+                step.key, without(record, "shared") if answer.word == "keep" else dict(step.base)
+            )
         elif identity_of(record) == self._identity_of(step):
             if "lent" in record and not has_outcome(record):
                 del step.base["lent"]
@@ -183,13 +233,18 @@ class Identities:
 
     def _is_overtaken(self, step: Step) -> bool:
         """Report whether the previous operation of a receive's branch has got a newer message."""
-        return bool((self._journal.step(step.op.previous) or {}).get("sent", 0) > step.record.get("sent", math.inf))
+        return bool(
+            (self._journal.step(step.op.previous) or {}).get("sent", 0)
+            > step.record.get("sent", math.inf)
+        )
 
     def _change_deadline(self, step: Step) -> Flow[None]:
         """A longer wait counts from the recorded start, and a shorter wait ends by the recorded deadline."""
         record, new = step.record, step.op.deadline or Deadline(math.inf)
         old, since = deadline_of(record), record.get("since")
-        if since is None or (new.is_time and old.is_time):  # a time that the program computes from now would never come
+        if since is None or (
+            new.is_time and old.is_time
+        ):  # a time that the program computes from now would never come
             return
         is_passed = self._last != [step.key] or self.branches.last_question >= record["place"]
         if new(since) > old(since) and not (has_outcome(record) and is_passed):

@@ -100,7 +100,11 @@ def settled(records: Records) -> set[str]:
     """Return the steps that must not be called again under another key, and the steps around them."""
     found: set[str] = set()
     for key, record in records.items():
-        if has_outcome(record) or record.keys() & {"once", "unkept", "cancelled", "child"} or record.get("began") is True:
+        if (
+            has_outcome(record)
+            or record.keys() & {"once", "unkept", "cancelled", "child"}
+            or record.get("began") is True
+        ):
             step: Any = key
             while step in records and step not in found:
                 found.add(step)
@@ -110,7 +114,10 @@ def settled(records: Records) -> set[str]:
 
 def is_dormant(record: Record, records: Records) -> bool:
     """Report whether an operation has handled an error that a retry has forgotten, so that a replay may not reach it."""
-    return any(not records.get(failed, {}).keys() & {"error", "cancelled"} for failed in record.get("handles", ()))
+    return any(
+        not records.get(failed, {}).keys() & {"error", "cancelled"}
+        for failed in record.get("handles", ())
+    )
 
 
 def short_digest(text: str) -> str:

@@ -56,12 +56,16 @@ class Keys:
 
     def __init__(self, scope: Scope, records: Records, dormant: Container[str]) -> None:
         self._scope, self._records, self._dormant = scope, records, dormant
-        self._repeats: dict[str, list[str]] = collections.defaultdict(list)  # the records with the field "repeat", by key
+        self._repeats: dict[str, list[str]] = collections.defaultdict(
+            list
+        )  # the records with the field "repeat", by key
         for name, record in records.items():
             if "repeat" in record:
                 self._repeats[name.rpartition(" #")[0]].append(name)
         self._uses: dict[str, _Uses] = {}  # only for keys that have records
-        self._newest: dict[str, tuple[int, str]] = {}  # the number and the label of the first or the last new use of each key
+        self._newest: dict[
+            str, tuple[int, str]
+        ] = {}  # the number and the label of the first or the last new use of each key
         self._loans: dict[tuple[str, str], Loan] = {}  # by the key and the label of the record
 
     def reach(self, key: str, op: Operation) -> str:
@@ -70,14 +74,20 @@ class Keys:
         count, first = scope.seen.get(key, (0, op.args))
         if first != op.args or (count and op.once):
             raise scope.key_conflict(key)
-        if not count and key not in self._uses and key not in scope.shared.running:  # the common case needs no index
+        if (
+            not count and key not in self._uses and key not in scope.shared.running
+        ):  # the common case needs no index
             record = self._records.get(key)
-            is_first = label_of(record) in (op.branch.label, ANY) if record else key not in self._repeats
+            is_first = (
+                label_of(record) in (op.branch.label, ANY) if record else key not in self._repeats
+            )
             if is_first:
                 scope.seen[key], self._newest[key] = (1, op.args), (1, op.branch.label)
                 return key
         name, is_certain = self._first_free(key) if op.is_exclusive else self.choose(key, op.branch)
-        is_left_running = (name if count else key) in scope.shared.running  # by an earlier attempt of the step around it
+        is_left_running = (
+            name if count else key
+        ) in scope.shared.running  # by an earlier attempt of the step around it
         if is_left_running or (not name and self._overlaps(key, op)):
             raise scope.key_conflict(key)
         scope.seen[key] = count + 1, op.args
@@ -90,7 +100,12 @@ class Keys:
         """Report whether the last new use of a key is in progress, and the two uses must not run in parallel."""
         number, label = self._newest.get(key, (0, ""))
         shared, name = self._scope.shared, _numbered(key, number)
-        if not number or name in self._records or name not in shared.running or name in shared.cancelled:
+        if (
+            not number
+            or name in self._records
+            or name not in shared.running
+            or name in shared.cancelled
+        ):
             return False
         return op.is_exclusive or label == op.branch.label or UNNUMBERED in (label, op.branch.label)
 
@@ -131,7 +146,9 @@ class Keys:
             return self._new_name(key, op)
         owner = uses.free.pop(name)
         is_foreign = owner not in (op.branch.label, ANY) and has_outcome(self._records[name])
-        may_come = owner not in op.branch.ended and not op.is_exclusive and self._has_same_code(name)
+        may_come = (
+            owner not in op.branch.ended and not op.is_exclusive and self._has_same_code(name)
+        )
         if is_foreign and (owner in op.branch.running or may_come):
             self._loans[key, owner] = Loan(name, op.branch)
         return name
@@ -142,9 +159,16 @@ class Keys:
 
     def _uses_of(self, key: str) -> _Uses | None:
         if key not in self._uses and (key in self._records or key in self._repeats):
-            unmarked = itertools.takewhile(self._records.__contains__, (_numbered(key, number) for number in itertools.count(1)))
-            names = sorted({*unmarked, *self._repeats.get(key, ())}, key=lambda name: (len(name), name))
-            self._uses[key] = _Uses({name: self._owner_of(key, name) for name in names}, self._scope.reached)
+            unmarked = itertools.takewhile(
+                self._records.__contains__,
+                (_numbered(key, number) for number in itertools.count(1)),
+            )
+            names = sorted(
+                {*unmarked, *self._repeats.get(key, ())}, key=lambda name: (len(name), name)
+            )
+            self._uses[key] = _Uses(
+                {name: self._owner_of(key, name) for name in names}, self._scope.reached
+            )
         return self._uses.get(key)
 
     def _owner_of(self, key: str, name: str) -> str:

@@ -37,12 +37,23 @@ def is_failure(question: str, record: Mapping[str, Any]) -> bool:
 
 def open_failure(questions: Mapping[str, Mapping[str, Any]]) -> str:
     """Return the open question that asks whether to retry the run, or an empty string."""
-    return next((text for text, record in questions.items() if "answer" not in record and is_failure(text, record)), "")
+    return next(
+        (
+            text
+            for text, record in questions.items()
+            if "answer" not in record and is_failure(text, record)
+        ),
+        "",
+    )
 
 
 def advice_for(questions: Mapping[str, Mapping[str, Any]]) -> str:
     """Return the likely cause of the open questions, or an empty string. The text of a question is its key, and must not change."""
-    return MISMATCH_ADVICE if any("answer" not in one and one.get("kind") == MISMATCH for one in questions.values()) else ""
+    return (
+        MISMATCH_ADVICE
+        if any("answer" not in one and one.get("kind") == MISMATCH for one in questions.values())
+        else ""
+    )
 
 
 def reason_of(question: str, record: Mapping[str, Any]) -> str:

@@ -16,7 +16,9 @@ from typing import Any, NamedTuple
 from .journal import Record
 
 MAIN = ""  # the task or thread of the scope's function
-UNNUMBERED = "?"  # begins the label of a branch without a position; the rest is valid in only one execution
+UNNUMBERED = (
+    "?"  # begins the label of a branch without a position; the rest is valid in only one execution
+)
 ANY = "*"  # stands for the label in a record of 0.4.0, which any branch may take
 
 
@@ -24,7 +26,9 @@ class Branch(NamedTuple):
     """The branch that has reached an operation or a question."""
 
     name: str = MAIN  # as in the field "branch"
-    running: Container[str] = (MAIN,)  # the labels of the scope's branches that have been started and have not ended
+    running: Container[str] = (
+        MAIN,
+    )  # the labels of the scope's branches that have been started and have not ended
     ended: Container[str] = ()  # the labels of those that have ended
 
     @property
@@ -55,4 +59,8 @@ class Owners:
 
     def is_reserved(self, identity: Hashable, label: str, caller: Branch) -> bool:
         """Report whether a record must stay with its branch, because that branch runs and only labels tell its records apart."""
-        return label != caller.label and len(self._labels.get(identity, ())) > 1 and label in caller.running
+        return (
+            label != caller.label
+            and len(self._labels.get(identity, ())) > 1
+            and label in caller.running
+        )

@@ -44,7 +44,9 @@ from .operation import Kind, Operation, Origin, Program
 from .scope import SLEEP, Scope, Shared, Step
 
 MAX_COMPARED = 100  # recorded sleeps that one sleep is compared with
-MAX_MATCHED = 10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
+MAX_MATCHED = (
+    10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
+)
 SHORT = 60.0  # seconds; a deploy may add or remove a sleep this short before a longer one, without a question
 MAX_GROWTH = 10  # factor by which a computed duration may exceed that of a recorded short sleep
 MAX_DURATION = 1e9  # seconds; a larger number is a time since 1970
@@ -68,11 +70,19 @@ class SleepId(NamedTuple):
 
     def excess_over(self, other: SleepId) -> float:
         """Return the seconds by which this duration exceeds another one, or 0 unless it is more than twice as long."""
-        return self.duration - other.duration if 2 * other.duration < self.duration < MAX_DURATION else 0
+        return (
+            self.duration - other.duration
+            if 2 * other.duration < self.duration < MAX_DURATION
+            else 0
+        )
 
     def is_short_beside(self, other: SleepId) -> bool:
         """Report whether this sleep is short, and shorter than another sleep at the same place."""
-        return self.follows == other.follows and self.duration <= SHORT and self.duration < other.duration
+        return (
+            self.follows == other.follows
+            and self.duration <= SHORT
+            and self.duration < other.duration
+        )
 
 
 class KeyPool:
@@ -81,14 +91,26 @@ class KeyPool:
     def __init__(self, scope: Scope) -> None:
         records = scope.records
         self._scope, self._records, self._taken = scope, records, scope.seen
-        self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(collections.deque)
-        self._by_identity: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
-        self._by_older_digest: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
-        self._by_state: dict[tuple[str, str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
+        self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(
+            collections.deque
+        )
+        self._by_identity: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(
+            collections.deque
+        )
+        self._by_older_digest: dict[tuple[str, str], collections.deque[str]] = (
+            collections.defaultdict(collections.deque)
+        )
+        self._by_state: dict[tuple[str, str, str], collections.deque[str]] = (
+            collections.defaultdict(collections.deque)
+        )
         in_scope = (key for key, record in records.items() if record.get("in", "") == scope.outer)
         for _, family, key in sorted((*self._parse(key), key) for key in in_scope):
             self._by_family[family].append(key)
-            identity, *older = [SleepId(*records[key]["sleep"]).follows] if family == SLEEP else records[key]["args"].split(" ")
+            identity, *older = (
+                [SleepId(*records[key]["sleep"]).follows]
+                if family == SLEEP
+                else records[key]["args"].split(" ")
+            )
             self._by_identity[family, identity].append(key)
             for digest in (identity, *older) if "origin" in records[key] else ():
                 self._by_state[family, digest, Origin(*records[key]["origin"]).state].append(key)
@@ -110,14 +132,31 @@ class KeyPool:
             is_in_module = not (origin.module and recorded) or recorded == origin.module
             return is_in_module and [origin.module, origin.owner] not in record.get("not_of", ())
 
-        digests = op.args.split(" ")  # old and new code may each have recorded some of several identical calls
-        same_state = [self._by_state.get((name, digest, origin.state)) for digest in digests] if origin.state else []
-        any_state = [self._by_older_digest.get((name, digests[0])), *(self._by_identity.get((name, digest)) for digest in digests)]
+        digests = op.args.split(
+            " "
+        )  # old and new code may each have recorded some of several identical calls
+        same_state = (
+            [self._by_state.get((name, digest, origin.state)) for digest in digests]
+            if origin.state
+            else []
+        )
+        any_state = [
+            self._by_older_digest.get((name, digests[0])),
+            *(self._by_identity.get((name, digest)) for digest in digests),
+        ]
         for queues in (same_state, any_state):
-            if equal := [key for queue in queues if queue and (key := next(filter(is_eligible, self._free(queue)), ""))]:
+            if equal := [
+                key
+                for queue in queues
+                if queue and (key := next(filter(is_eligible, self._free(queue)), ""))
+            ]:
                 return min(equal, key=self._parse)
-        similar = itertools.islice(filter(is_eligible, self._free(self._by_family[name])), MAX_MATCHED)
-        return next((key for key in similar if op.has_args_of(self._records[key])), "") or self._scope.new_key(name)
+        similar = itertools.islice(
+            filter(is_eligible, self._free(self._by_family[name])), MAX_MATCHED
+        )
+        return next(
+            (key for key in similar if op.has_args_of(self._records[key])), ""
+        ) or self._scope.new_key(name)
 
     def unfinished_calls(self, name: str) -> list[str]:
         """Return the interrupted calls of a function that may be repeated, and that the program has not reached."""
@@ -129,9 +168,13 @@ class KeyPool:
         best, best_score = "", (False, False)
         for key in self._free(self._by_identity[SLEEP, sleep.follows]):
             recorded = SleepId(*self._records[key]["sleep"])
-            if recorded.is_short_beside(sleep) and sleep.duration > max(SHORT, MAX_GROWTH * recorded.duration):
+            if recorded.is_short_beside(sleep) and sleep.duration > max(
+                SHORT, MAX_GROWTH * recorded.duration
+            ):
                 continue  # one line, such as that of a helper function, can serve a removed sleep and a long one
-            if (score := (recorded.duration == sleep.duration, recorded.line == sleep.line)) > best_score:
+            if (
+                score := (recorded.duration == sleep.duration, recorded.line == sleep.line)
+            ) > best_score:
                 best, best_score = key, score
             if all(best_score):
                 break
@@ -188,11 +231,19 @@ class LegacyScope(Scope):
         super().__init__(shared, records, outer)
         self._grace, kept = shared.settings.grace, settled(records)
         expected = {
-            key: each for key, each in records.items() if each.get("in", "") == outer and key in kept and "optional" not in each
+            key: each
+            for key, each in records.items()
+            if each.get("in", "") == outer and key in kept and "optional" not in each
         }
-        self._handlers = {key: set(record["handles"]) for key, record in expected.items() if is_dormant(record, records)}
+        self._handlers = {
+            key: set(record["handles"])
+            for key, record in expected.items()
+            if is_dormant(record, records)
+        }
         self._due = collections.OrderedDict(
-            (key, self._grace + record.get("lead", self._grace)) for key, record in expected.items() if key not in self._handlers
+            (key, self._grace + record.get("lead", self._grace))
+            for key, record in expected.items()
+            if key not in self._handlers
         )
         self._ordered = frozenset(self._due)  # the recorded steps that have a turn
         self._old = {key for key in self._due if _is_old(records[key])}
@@ -200,7 +251,9 @@ class LegacyScope(Scope):
         self._lost: set[str] = set()
         self._missing: set[str] = set()
         self._given_up: set[str] = set()  # steps named in "after" that were not reached in time
-        self._added: set[str] = set()  # short sleeps before a recorded one, which the code that recorded the run lacked
+        self._added: set[str] = (
+            set()
+        )  # short sleeps before a recorded one, which the code that recorded the run lacked
         self._waiting: dict[str, Step] = {}  # the steps that wait for their turn, or have it
         self._sleeps = 0
 
@@ -214,7 +267,9 @@ class LegacyScope(Scope):
             step.base["origin"] = [op.origin.module, op.origin.state]
         if op.origin.owner:
             step.base["code"] = self.shared.code.digest
-            self.journal.about.setdefault("file", self.shared.code.digest)  # for the records of older workers
+            self.journal.about.setdefault(
+                "file", self.shared.code.digest
+            )  # for the records of older workers
         if op.has_key:
             self.take(step, self._numbered(op.name, op))
         elif op.kind is not Kind.SLEEP:
@@ -227,29 +282,42 @@ class LegacyScope(Scope):
         if not step.is_passed:
             self.reach(step.key, self.lead(), is_handler=bool(op.handles))
         if _is_old(self.journal.step(step.key)):
-            del step.base["lead"]  # the record stays old, so that all replays agree on where the old part of the run ends
+            del step.base[
+                "lead"
+            ]  # the record stays old, so that all replays agree on where the old part of the run ends
 
     def _numbered(self, name: str, op: Operation) -> str:
         """Return the key of a named step. In 0.1.0, inner steps had their bare keys, and a repeated key meant the first step."""
         key = name if _is_old(self.journal.step(name)) else self.prefix + name
-        return self.number_key(key, op, means_first=self.is_in_old_part() or (self.journal.format == 1 and op.once))
+        return self.number_key(
+            key, op, means_first=self.is_in_old_part() or (self.journal.format == 1 and op.once)
+        )
 
     def _identify_sleep(self, step: Step) -> None:
         op = step.op
-        sleep = SleepId(op.deadline.seconds if op.deadline else 0, op.line, short_digest(op.previous))
+        sleep = SleepId(
+            op.deadline.seconds if op.deadline else 0, op.line, short_digest(op.previous)
+        )
         step.base["sleep"] = list(sleep)
         self.take(step, self._keys.key_of_sleep(sleep))
         if step.key not in self._ordered:
             if longer := self._keys.sleep_after(sleep):
                 self._added.add(step.key)
-            step.is_passed = has_outcome(self.journal.step(longer) or {}) or {"result", "optional"} <= step.record.keys()
+            step.is_passed = (
+                has_outcome(self.journal.step(longer) or {})
+                or {"result", "optional"} <= step.record.keys()
+            )
 
     def is_in_old_part(self) -> bool:
         return bool(self._old)
 
     def unreached(self) -> list[str]:
-        records = {key: self.journal.step(key) or {} for key in self._ordered if key not in self.seen}
-        return sorted(key for key, record in records.items() if not record.keys() & {"sleep", "cancelled"})
+        records = {
+            key: self.journal.step(key) or {} for key in self._ordered if key not in self.seen
+        }
+        return sorted(
+            key for key, record in records.items() if not record.keys() & {"sleep", "cancelled"}
+        )
 
     def reach(self, name: str, lead: int, *, is_handler: bool) -> None:
         super().reach(name, lead, is_handler=is_handler)
@@ -274,7 +342,9 @@ class LegacyScope(Scope):
         while self._due and (first := next(iter(self._due))) != key:
             if first in self._waiting or self.quiet < self._due[first]:
                 return False
-            if "cancelled" not in self.records[first]:  # a task can be cancelled before it reaches its step
+            if (
+                "cancelled" not in self.records[first]
+            ):  # a task can be cancelled before it reaches its step
                 self._missing.add(first)
             self._lost.add(first)
             self._pass(first)
@@ -307,26 +377,46 @@ class LegacyScope(Scope):
                 self.wake(self._waiting[key])
 
     def await_cancel(self, step: Step, question: str) -> Flow[None]:
-        end = self.elapsed() + step.record["cancelled"] + self._grace  # no timer of the scope can be older than the scope
+        end = (
+            self.elapsed() + step.record["cancelled"] + self._grace
+        )  # no timer of the scope can be older than the scope
         while self.elapsed() < end and not is_answered(self.journal, question):
             yield from self.hold(step)
 
     def reconcile(self, step: Step) -> Flow[None]:
-        if self.journal.step(step.key) is None and not (yield from self._adopt_changed_record(step)):
+        if self.journal.step(step.key) is None and not (
+            yield from self._adopt_changed_record(step)
+        ):
             return
         record = step.record
         if self._may_be_foreign(step):
-            if (yield Ask(kinds.MISMATCH, recorded_with(step.key, "another object or module"), KEEP_OR_AGAIN)).word != "keep":
+            if (
+                yield Ask(
+                    kinds.MISMATCH,
+                    recorded_with(step.key, "another object or module"),
+                    KEEP_OR_AGAIN,
+                )
+            ).word != "keep":
                 self._disown(step)
                 return
             self.journal.put(step.key, record | step.base)
-        is_sleeping = "sleep" in step.base and "next" in record  # one source line can serve a removed sleep and a much longer one
-        if is_sleeping and (more := SleepId(*step.base["sleep"]).excess_over(SleepId(*record["sleep"]))):
+        is_sleeping = (
+            "sleep" in step.base and "next" in record
+        )  # one source line can serve a removed sleep and a much longer one
+        if is_sleeping and (
+            more := SleepId(*step.base["sleep"]).excess_over(SleepId(*record["sleep"]))
+        ):
             add_fields(self.journal, step.key, next=record["next"] + more, sleep=step.base["sleep"])
         if "after" in record and record["after"][0] in self._given_up:
             drop_fields(self.journal, step.key, "after")
-        if step.key not in self._ordered or step.key in self._lost:  # it gets a new turn in the next replay
-            self.journal.put(step.key, without(step.record, "optional", "handles") | only(step.base, "handles"), last=True)
+        if (
+            step.key not in self._ordered or step.key in self._lost
+        ):  # it gets a new turn in the next replay
+            self.journal.put(
+                step.key,
+                without(step.record, "optional", "handles") | only(step.base, "handles"),
+                last=True,
+            )
 
     def _may_be_foreign(self, step: Step) -> bool:
         """Report whether the outcome that a decorated call has found may be that of another module or object."""
@@ -334,13 +424,19 @@ class LegacyScope(Scope):
         module, state = record.get("origin", ("", ""))
         has_new_file = record.get("code", self.journal.about.get("file")) != self.shared.code.digest
         return has_outcome(record) and bool(
-            (origin.module and not module) or (origin.owner and state != origin.state and has_new_file)
+            (origin.module and not module)
+            or (origin.owner and state != origin.state and has_new_file)
         )
 
     def _disown(self, step: Step) -> None:
         """Give a call a new key, and leave the record that it has found to other calls."""
         key, origin = step.key, step.op.origin
-        add_fields(self.journal, key, optional=True, not_of=[*step.record.get("not_of", ()), [origin.module, origin.owner]])
+        add_fields(
+            self.journal,
+            key,
+            optional=True,
+            not_of=[*step.record.get("not_of", ()), [origin.module, origin.owner]],
+        )
         self.release(step)
         self.take(step, self.new_key(step.op.name))
         self._lost.add(key)
@@ -355,7 +451,9 @@ class LegacyScope(Scope):
             key = self._changed_call(step)
             if key and has_outcome(self.journal.step(key) or {}):
                 if (yield Ask(kinds.MISMATCH, recorded_with(key), KEEP_OR_AGAIN)).word != "keep":
-                    self._excuse([key])  # the call may have been inserted, so the record stays for a later call
+                    self._excuse(
+                        [key]
+                    )  # the call may have been inserted, so the record stays for a later call
                     return False
                 add_fields(self.journal, key, **step.base)
         if key:
@@ -370,7 +468,9 @@ class LegacyScope(Scope):
 
     def _changed_call(self, step: Step) -> str:
         """Return a missing call of a new call's function, or an empty string."""
-        for other in self._keys.unfinished_calls(step.op.name):  # these are not running, even if no branch reaches them again
+        for other in self._keys.unfinished_calls(
+            step.op.name
+        ):  # these are not running, even if no branch reaches them again
             if in_doubt(other) not in self.journal.questions:
                 drop_fields(self.journal, other, "began")
                 self.shared.note_end(other)
@@ -380,11 +480,16 @@ class LegacyScope(Scope):
         """Ask a person whether a new sleep is a recorded one, and return that one's key if it is."""
         since, replaced = self.elapsed(), set[str]()
         while True:
-            key = self._keys.changed_sleep(SleepId(*step.base["sleep"]), replaced, is_at_end=not self._missing_steps(step))
+            key = self._keys.changed_sleep(
+                SleepId(*step.base["sleep"]), replaced, is_at_end=not self._missing_steps(step)
+            )
             if not key or not (record := self.journal.step(key)):
                 return ""
             question = f"Sleep {key!r} was recorded with another duration or at another place. Keep its end, or sleep again?"
-            is_late = is_answered(self.journal, question) or self.elapsed() > since + self._grace + record["lead"]
+            is_late = (
+                is_answered(self.journal, question)
+                or self.elapsed() > since + self._grace + record["lead"]
+            )
             if self._keys.is_pending(key) and not is_late:  # a parallel branch may still reach it
                 yield from self.hold(step)
             elif (yield Ask(kinds.MISMATCH, question, KEEP_OR_AGAIN)).word == "keep":
@@ -396,11 +501,17 @@ class LegacyScope(Scope):
 
     def _replaced_by(self, step: Step) -> list[str]:
         """Return the recorded steps that a new step may replace."""
-        skipped = {key for key, failed in self._handlers.items() if failed.issubset(step.op.handles) and key not in self.seen}
+        skipped = {
+            key
+            for key, failed in self._handlers.items()
+            if failed.issubset(step.op.handles) and key not in self.seen
+        }
         return sorted(self._missing | skipped)
 
     def _missing_steps(self, step: Step) -> list[str]:
-        return [key for key in self._replaced_by(step) if "sleep" not in (self.journal.step(key) or {})]
+        return [
+            key for key in self._replaced_by(step) if "sleep" not in (self.journal.step(key) or {})
+        ]
 
     def _excuse(self, keys: Collection[str], **fields: bool) -> None:
         for key in keys:

@@ -46,7 +46,9 @@ class Matcher(Scope):
         self._turn: Step | None = None
         self._program: Program | None = None  # of the last Idle event
         self._lends_at_once = False  # the grace period for similar records is over
-        self._given_up: set[str] = set()  # operations named in "after" that the program has not reached
+        self._given_up: set[str] = (
+            set()
+        )  # operations named in "after" that the program has not reached
         self._repeats: dict[str, Repeats] = {}  # by the text of a question
         # Held steps:
         self._unmatched: dict[Step, None] = {}  # they may take a similar record
@@ -62,7 +64,11 @@ class Matcher(Scope):
             self._main = step
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
-        return self._repeats_of(text).doubt() if branch.label == UNNUMBERED and not self.is_unwinding else ""
+        return (
+            self._repeats_of(text).doubt()
+            if branch.label == UNNUMBERED and not self.is_unwinding
+            else ""
+        )
 
     def number_question(self, text: str, branch: Branch) -> str:
         return self._repeats_of(text).next_text(branch)
@@ -76,7 +82,9 @@ class Matcher(Scope):
         name, branches = name_of_question(asked.question), self._identities.branches
         fields = branches.locate(asked.previous, asked.branch, is_side=asked.is_side)
         if name not in self.journal.about.get("asked", ()):
-            self.journal.note_asked(name, without(fields, "lead") | ({"step": self.outer} if self.outer else {}))
+            self.journal.note_asked(
+                name, without(fields, "lead") | ({"step": self.outer} if self.outer else {})
+            )
         elif claim := asked.branch.claim(self.journal.about["asked"][name]):
             self.journal.note_asked(name, claim)
         self.reach(name, fields["lead"], is_handler=asked.is_handler)
@@ -93,7 +101,9 @@ class Matcher(Scope):
         return bool(self._unmatched)
 
     def unreached(self) -> list[str]:
-        return [key for key in self._identities.calls.binding() if "cancelled" not in self.records[key]]
+        return [
+            key for key in self._identities.calls.binding() if "cancelled" not in self.records[key]
+        ]
 
     def await_turn(self, step: Step) -> Flow[None]:
         if step.op.blocks and step in self._unmatched:
@@ -115,11 +125,15 @@ class Matcher(Scope):
 
     def release(self, step: Step) -> None:
         if not step.flow:
-            self._identities.branches.advance(step.op.previous, step.key, step.base, is_anchor=not step.op.is_wait)
+            self._identities.branches.advance(
+                step.op.previous, step.key, step.base, is_anchor=not step.op.is_wait
+            )
         if self.records:
             for held in (self._unmatched, self._new, self._doubtful, self._doomed):
                 held.pop(step, None)
-            if step.key in self.records or not self._doubtful:  # a branch that polls must not postpone a question forever
+            if (
+                step.key in self.records or not self._doubtful
+            ):  # a branch that polls must not postpone a question forever
                 self.count_quiet()
                 self.quiet = 0
             self._end_turn(step)
@@ -136,9 +150,14 @@ class Matcher(Scope):
             self._end_turn(turn)  # an added step may precede the cancellation
         awaited = self._advance(program)
         if awaited is None and not (self._turn or self.shared.woken):
-            for step in [*self._doubtful, *(() if self.attempting else filter(self._is_cancel_overdue, self._doomed))]:
+            for step in [
+                *self._doubtful,
+                *(() if self.attempting else filter(self._is_cancel_overdue, self._doomed)),
+            ]:
                 self.wake(step)
-        is_timed = awaited and "at" in awaited and "cancelled" not in awaited  # a recorded timer may lead to that record
+        is_timed = (
+            awaited and "at" in awaited and "cancelled" not in awaited
+        )  # a recorded timer may lead to that record
         return AdvanceTimers(awaited["at"]) if awaited and is_timed else None
 
     def _advance(self, program: Program | None) -> Record | None:
@@ -155,7 +174,9 @@ class Matcher(Scope):
             if not (program and (is_unreachable or self._is_overdue(awaited))):
                 return awaited
             self._given_up.add(awaited.get("name", ""))
-            self._order.skip_to(position, permanently=not is_unreachable or program.has_queued_tasks)
+            self._order.skip_to(
+                position, permanently=not is_unreachable or program.has_queued_tasks
+            )
         elif not program and (self._order.is_skipped(position) if step else self._unmatched):
             return None
         self._turn = step
@@ -183,9 +204,16 @@ class Matcher(Scope):
             return self.records[key]
         record = step.record if step else {}
         name, lead = record.get("after", ("", 0))
-        if not name or name in self.reached or name in self._given_up or self._order.is_skipped(position):
+        if (
+            not name
+            or name in self.reached
+            or name in self._given_up
+            or self._order.is_skipped(position)
+        ):
             return None
-        other = self.records.get(name) or self.journal.about.get("asked", {}).get(name, {"side": True})
+        other = self.records.get(name) or self.journal.about.get("asked", {}).get(
+            name, {"side": True}
+        )
         return {"name": name, "lead": lead} | only(other, "side") | only(record, "at")
 
     def _is_unreachable(self, record: Record, program: Program) -> bool:
@@ -196,7 +224,9 @@ class Matcher(Scope):
         return bool(self.quiet >= self.shared.settings.grace + record.get("lead", 0))
 
     def _is_cancel_overdue(self, step: Step) -> bool:
-        return self._is_overdue({"lead": step.record["cancelled"]})  # no timer of the scope can be older than the scope
+        return self._is_overdue(
+            {"lead": step.record["cancelled"]}
+        )  # no timer of the scope can be older than the scope
 
     def await_cancel(self, step: Step, question: str) -> Flow[None]:
         if not is_answered(self.journal, question):
@@ -207,10 +237,16 @@ class Matcher(Scope):
         if not self.records:
             return
         if step.key in self._unexpected:  # the next replay expects it here
-            self.journal.put(step.key, without(step.record, "optional", "handles") | only(step.base, "handles"), last=True)
+            self.journal.put(
+                step.key,
+                without(step.record, "optional", "handles") | only(step.base, "handles"),
+                last=True,
+            )
         if step.op.branch.label == UNNUMBERED and step.key in self.records:
             yield from self._allow_exchange(step)
-        if step.plain_key and (loan := self._identities.keys.pop_loan(step.plain_key, step.op.branch)):
+        if step.plain_key and (
+            loan := self._identities.keys.pop_loan(step.plain_key, step.op.branch)
+        ):
             yield from self._allow_loan(step.plain_key, loan)
         if "wait" in step.record:
             yield from self._identities.adjust(step)
@@ -219,10 +255,16 @@ class Matcher(Scope):
             self._bypass_unfinished(step)
         elif step.op.is_wait and not step.record:
             yield from self._clear_wait(step)
-        elif "call" in step.record and step.record["fn"] != step.op.function:  # the function has moved
-            self.journal.put(step.key, without(step.record, "portable") | only(step.base, "fn", "portable"))
+        elif (
+            "call" in step.record and step.record["fn"] != step.op.function
+        ):  # the function has moved
+            self.journal.put(
+                step.key, without(step.record, "portable") | only(step.base, "fn", "portable")
+            )
         if not step.op.has_key and step.record and (fields := step.op.branch.claim(step.record)):
-            add_fields(self.journal, step.key, **fields)  # the later records of the branch must not overtake this one
+            add_fields(
+                self.journal, step.key, **fields
+            )  # the later records of the branch must not overtake this one
 
     def _clear(self, step: Step) -> Flow[None]:
         """Return when a new call may run, or has taken a record by a person's decision."""
@@ -268,7 +310,12 @@ class Matcher(Scope):
             return True
         if not (has_waited and self._is_overdue(record)):
             return False
-        return not ("side" in record and self.attempting and self._program and self._program.has_queued_tasks)
+        return not (
+            "side" in record
+            and self.attempting
+            and self._program
+            and self._program.has_queued_tasks
+        )
 
     def _hold_in_doubt(self, step: Step) -> Flow[None]:
         self._doubtful[step] = None
@@ -282,7 +329,9 @@ class Matcher(Scope):
     def _allow_exchange(self, step: Step) -> Flow[None]:
         """Ask a person before unnumbered branches get the outcomes of equal operations in the order of their arrival."""
         question = exchange_question(self.prefix + step.op.name)
-        if keys := self._exchanges.pop_ambiguous(step.key, is_settled=is_answered(self.journal, question)):
+        if keys := self._exchanges.pop_ambiguous(
+            step.key, is_settled=is_answered(self.journal, question)
+        ):
             yield Ask(kinds.CHANGED, question, ["continue"])
             for key in keys:
                 add_fields(self.journal, key, branch=ANY)
@@ -297,5 +346,7 @@ class Matcher(Scope):
         """Mark the unfinished steps that a new call may have replaced. They count as new if the program returns to them."""
         for key in self._identities.calls.pop_unfinished(step.base.get("anchor", "")):
             if in_doubt(key) not in self.journal.questions:
-                self.journal.put(key, without(self.journal.step(key) or {}, "began") | {"bypassed": True})
+                self.journal.put(
+                    key, without(self.journal.step(key) or {}, "began") | {"bypassed": True}
+                )
                 self.shared.interrupted.discard(key)

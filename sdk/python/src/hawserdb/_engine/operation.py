@@ -59,13 +59,19 @@ class Operation:
     name: str  # the key, or the short name of a function or workflow
     has_key: bool
     args: str  # as in a record
-    had_args: Callable[[str], bool]  # reports whether the arguments had a digest before their classes gained fields
+    had_args: Callable[
+        [str], bool
+    ]  # reports whether the arguments had a digest before their classes gained fields
     function: str = ""  # the full name
     origin: Origin = Origin()  # noqa: RUF009  # immutable
-    portable: Spelling | None = None  # the spelling that is the same in all releases of Python; by default the fields above
+    portable: Spelling | None = (
+        None  # the spelling that is the same in all releases of Python; by default the fields above
+    )
     once: bool = False
     is_timed: bool = False
-    is_exclusive: bool = False  # an adapter has chosen the key, which parallel branches must not share
+    is_exclusive: bool = (
+        False  # an adapter has chosen the key, which parallel branches must not share
+    )
     deadline: Deadline | None = None
     default: Record | None = None  # the outcome of a receive after its deadline
     child: str = ""  # the id of a child that an earlier operation has started
@@ -75,7 +81,9 @@ class Operation:
     is_side: bool = False  # the caller is not the scope's own task or thread
     branch: Branch = Branch()  # noqa: RUF009  # immutable
     is_async: bool = False  # asyncio can cancel the caller
-    blocks: Program | None = None  # set if the caller blocks the other tasks of the program, and so cannot wait for them
+    blocks: Program | None = (
+        None  # set if the caller blocks the other tasks of the program, and so cannot wait for them
+    )
     caller: Any = None  # for the driver
 
     def has_args_of(self, record: Record) -> bool:

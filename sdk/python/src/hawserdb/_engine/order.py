@@ -19,19 +19,27 @@ class Order:
 
     def __init__(self, records: Records, unexpected: Container[str]) -> None:
         """No operation waits for the ``unexpected`` records."""
-        self._keys = [key for key, record in records.items() if has_outcome(record) or "cancelled" in record]
+        self._keys = [
+            key for key, record in records.items() if has_outcome(record) or "cancelled" in record
+        ]
         self._positions = {key: position for position, key in enumerate(self._keys)}
-        self._expected = [position for position, key in enumerate(self._keys) if key not in unexpected]
+        self._expected = [
+            position for position, key in enumerate(self._keys) if key not in unexpected
+        ]
         self._reached: list[tuple[int, Step]] = []  # a heap
         self._skipped = 0.0  # no operation waits for the records before this position
-        self._abandoned = 0.0  # the same, even after the program has returned to one of these records
+        self._abandoned = (
+            0.0  # the same, even after the program has returned to one of these records
+        )
 
     def add(self, step: Step) -> bool:
         """Queue a step for its turn, and report whether it has a position."""
         if (position := self._positions.get(step.key)) is None:
             return False
         heapq.heappush(self._reached, (position, step))
-        if position < self._skipped:  # the program has only taken a detour, as through an added step
+        if (
+            position < self._skipped
+        ):  # the program has only taken a detour, as through an added step
             self._skipped = self._abandoned
         return True
 
@@ -51,7 +59,11 @@ class Order:
     def awaited_before(self, position: float) -> str:
         """Return the first record that the program should reach before a position, or an empty string."""
         index = bisect.bisect_left(self._expected, self._skipped)
-        return self._keys[self._expected[index]] if index < len(self._expected) and self._expected[index] < position else ""
+        return (
+            self._keys[self._expected[index]]
+            if index < len(self._expected) and self._expected[index] < position
+            else ""
+        )
 
     def is_skipped(self, position: float) -> bool:
         """Report whether the replay has stopped waiting for the order at a position."""

@@ -19,9 +19,15 @@ class Repeats:
 
     def __init__(self, journal: Journal, text: str, outer: str) -> None:
         self._journal, self._text, self._owners = journal, text, Owners()
-        self._unnumbered: dict[str, Record] = {}  # the branch and the answer of each question of such branches, by name
-        self._free: dict[int, str] = {}  # the label of each recorded number that this replay has not used
-        self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(collections.deque)
+        self._unnumbered: dict[
+            str, Record
+        ] = {}  # the branch and the answer of each question of such branches, by name
+        self._free: dict[
+            int, str
+        ] = {}  # the label of each recorded number that this replay has not used
+        self._by_label: dict[str, collections.deque[int]] = collections.defaultdict(
+            collections.deque
+        )
         asked, number = journal.about.get("asked", {}), 1
         while (entry := asked.get(name_of_question(self._numbered(number)))) is not None:
             self._free[number] = label = label_of(entry) if entry.get("step", "") == outer else ANY
@@ -29,7 +35,9 @@ class Repeats:
             self._owners.add(text, label)
             if label == UNNUMBERED:
                 answer = only(journal.questions.get(self._numbered(number), {}), "answer")
-                self._unnumbered[name_of_question(self._numbered(number))] = only(entry, "branch") | answer
+                self._unnumbered[name_of_question(self._numbered(number))] = (
+                    only(entry, "branch") | answer
+                )
             number += 1
         self._new_numbers = itertools.count(number)
 
@@ -50,7 +58,11 @@ class Repeats:
         own = self._by_label[branch.label]
         while own and own[0] not in self._free:
             own.popleft()
-        others = (number for number, label in self._free.items() if not self._owners.is_reserved(self._text, label, branch))
+        others = (
+            number
+            for number, label in self._free.items()
+            if not self._owners.is_reserved(self._text, label, branch)
+        )
         number = own[0] if own else next(others, 0) or next(self._new_numbers)
         self._free.pop(number, None)
         return self._numbered(number)
@@ -61,7 +73,9 @@ class Repeats:
 
 def text_in_step(journal: Journal, text: str, outer: str) -> str:
     """Return the text of a question. It names its step if another step has asked the same, so that they share no answer."""
-    entry = journal.about.get("asked", {}).get(name_of_question(text))  # formats before 4 have no entries
+    entry = journal.about.get("asked", {}).get(
+        name_of_question(text)
+    )  # formats before 4 have no entries
     if entry is None or entry.get("step", "") == outer:
         return text
     return f"{text} (in step {outer!r})" if outer else f"{text} (in the workflow)"
@@ -79,6 +93,10 @@ def withdraw_unreached(shared: Shared) -> None:
     has_main_stopped = any(not asked.is_side for asked in stops)
     for text in still_open:
         entry = journal.about.get("asked", {}).get(name := name_of_question(text))
-        if entry is not None and text not in shared.asked and (not stops or (has_main_stopped and "side" not in entry)):
+        if (
+            entry is not None
+            and text not in shared.asked
+            and (not stops or (has_main_stopped and "side" not in entry))
+        ):
             journal.note_asked(name, only(journal.questions[text], "until"))
             journal.forget(text)

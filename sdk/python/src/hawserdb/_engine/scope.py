@@ -34,10 +34,18 @@ class Shared:
     nonce: str  # distinguishes the attempts of this execution from all others
     now: float  # the monotonic time of the last event
     interrupted: set[str]  # the steps that were running when the last process ended
-    running: set[str] = field(default_factory=set)  # the operations that the program has reached and not left
-    cancelled: set[str] = field(default_factory=set)  # the operations whose callers asyncio has cancelled
-    asked: dict[str, Asked] = field(default_factory=dict)  # the questions that the program has reached
-    woken: collections.deque[Step] = field(default_factory=collections.deque)  # steps that are no longer held
+    running: set[str] = field(
+        default_factory=set
+    )  # the operations that the program has reached and not left
+    cancelled: set[str] = field(
+        default_factory=set
+    )  # the operations whose callers asyncio has cancelled
+    asked: dict[str, Asked] = field(
+        default_factory=dict
+    )  # the questions that the program has reached
+    woken: collections.deque[Step] = field(
+        default_factory=collections.deque
+    )  # steps that are no longer held
     count: int = 0  # of the operations that the program has reached
     attempts: int = 0
     has_progressed: bool = False  # the run has passed the place where its last process died
@@ -59,8 +67,12 @@ class Step:
         """The fields that every record of the operation has."""
         self.flow: Flow[None] | None = None
         self.is_cancelled = False
-        self.is_passed = False  # a sleep that the run has passed, which needs neither a turn nor a record
-        self.is_undelivered = False  # this execution has recorded the outcome, and the program has not received it
+        self.is_passed = (
+            False  # a sleep that the run has passed, which needs neither a turn nor a record
+        )
+        self.is_undelivered = (
+            False  # this execution has recorded the outcome, and the program has not received it
+        )
         self.moves_to_end = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
 
     @property
@@ -85,7 +97,9 @@ class Scope(abc.ABC):
         self.last_cancelled: list[str] = []
         """The steps that asyncio has cancelled since ``last_reached``."""
         self.reached: set[str] = set()
-        self.quiet = 0.0  # seconds since the last turn, without those in which the process was suspended
+        self.quiet = (
+            0.0  # seconds since the last turn, without those in which the process was suspended
+        )
         self._questions: collections.Counter[str] = collections.Counter()
         self._numbers: collections.Counter[str] = collections.Counter()
         self._began = self._counted = shared.now
@@ -192,7 +206,9 @@ class Scope(abc.ABC):
 
     def key_conflict(self, key: str) -> Invalid:
         """Return the error for a key that the program must not use again."""
-        return Invalid(f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key")
+        return Invalid(
+            f"run {self.journal.id!r} has two steps with the key {key!r}; give each step a unique key"
+        )
 
     def next_record(self, key: str) -> Record:
         """Return the record that an adapter's next step with a key will take, or an empty record."""
@@ -204,7 +220,13 @@ class Scope(abc.ABC):
         while True:
             self._numbers[name] += 1
             number = self._numbers[name]
-            key = self.prefix + (f"(sleep {number})" if name == SLEEP else f"{name} #{number}" if number > 1 else name)
+            key = self.prefix + (
+                f"(sleep {number})"
+                if name == SLEEP
+                else f"{name} #{number}"
+                if number > 1
+                else name
+            )
             if key not in self.seen and not self.journal.step(key):
                 return key
 
@@ -214,7 +236,11 @@ class Scope(abc.ABC):
         if is_sleep:
             return int(name.removeprefix("(sleep ").removesuffix(")")), SLEEP
         family, mark, number = name.rpartition(" #")
-        return (int(number), family) if mark and number.isascii() and number.isdigit() and len(number) < 10 else (1, name)
+        return (
+            (int(number), family)
+            if mark and number.isascii() and number.isdigit() and len(number) < 10
+            else (1, name)
+        )
 
     def doubt_about_question(self, text: str, branch: Branch) -> str:
         """Return a question that a person must answer before a branch gets the next question with a text, or an empty string."""
@@ -231,5 +257,9 @@ class Scope(abc.ABC):
         keys = [*missing[:MAX_SHOWN]]
         new = f"The program has changed: it runs step {step.key!r}, and has not come to {', '.join(map(repr, keys))}. Continue?"
         # Several parallel new steps share one question.
-        asked = (text for text, record in self.journal.questions.items() if kinds.names_missing(text, record, keys))
+        asked = (
+            text
+            for text, record in self.journal.questions.items()
+            if kinds.names_missing(text, record, keys)
+        )
         return Ask(kinds.CHANGED, next(asked, new), ["continue"], missing=keys)

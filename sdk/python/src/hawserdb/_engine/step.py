@@ -25,11 +25,26 @@ from . import commands, kinds
 from .agenda import SIMULTANEOUS
 from .commands import Ask, Save
 from .events import Answer, AttemptFailed, Cancelled, Ended, Flow, Seen
-from .journal import KEEP_OR_AGAIN, TIMED, Journal, Record, drop_fields, has_outcome, in_doubt, only, recorded_with, without
+from .journal import (
+    KEEP_OR_AGAIN,
+    TIMED,
+    Journal,
+    Record,
+    drop_fields,
+    has_outcome,
+    in_doubt,
+    only,
+    recorded_with,
+    without,
+)
 from .operation import Kind
 from .scope import Step
 
-MESSAGE = ("result", "result_types", "sent")  # the fields of a message, in the inbox and in the record of a receive
+MESSAGE = (
+    "result",
+    "result_types",
+    "sent",
+)  # the fields of a message, in the inbox and in the record of a receive
 
 
 def reach(step: Step) -> None:
@@ -93,13 +108,19 @@ def _replay_timers(step: Step) -> Flow[None]:
         question = f"The program has changed: it no longer cancels step {step.key!r}. Continue?"
         yield commands.ExpectCancel()
         yield from scope.await_cancel(step, question)
-        yield commands.Unwind() if scope.is_unwinding else Ask(kinds.CHANGED, question, ["continue"])
+        yield (
+            commands.Unwind() if scope.is_unwinding else Ask(kinds.CHANGED, question, ["continue"])
+        )
         drop_fields(scope.journal, step.key, "cancelled")
 
 
 def is_seen(step: Step) -> bool:
     """Report whether an earlier execution has certainly given the program the step's outcome."""
-    return step.scope.journal.format >= 3 and has_outcome(record := step.record) and "unseen" not in record
+    return (
+        step.scope.journal.format >= 3
+        and has_outcome(record := step.record)
+        and "unseen" not in record
+    )
 
 
 def _doubt(step: Step) -> str:
@@ -107,8 +128,14 @@ def _doubt(step: Step) -> str:
     record, question = step.record, in_doubt(step.key)
     if "unkept" in record:
         return f"Step {step.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
-    is_once = step.op.once or "once" in record or record.get("began") is True  # True is the form of 0.1.0
-    return question if "began" in record and (is_once or question in step.scope.journal.questions) else ""
+    is_once = (
+        step.op.once or "once" in record or record.get("began") is True
+    )  # True is the form of 0.1.0
+    return (
+        question
+        if "began" in record and (is_once or question in step.scope.journal.questions)
+        else ""
+    )
 
 
 def _attempt(step: Step) -> Flow[None]:
@@ -138,12 +165,16 @@ def _attempt(step: Step) -> Flow[None]:
             yield _save(step, {**step.base, "failures": failures})
             return
         failures, due = failures + 1, reply.retry_at
-        yield _save(step, {**step.base, "failures": failures, "last": reply.description, "next": due})
+        yield _save(
+            step, {**step.base, "failures": failures, "last": reply.description, "next": due}
+        )
 
 
 def _runs_alone(step: Step) -> bool:
     """Report whether no step runs beside this one. In a replay, such a step may be about to restore its recorded outcome."""
-    return all(key == step.key or step.key.startswith(f"{key} / ") for key in step.scope.shared.running)
+    return all(
+        key == step.key or step.key.startswith(f"{key} / ") for key in step.scope.shared.running
+    )
 
 
 def _deadline(step: Step) -> Flow[float]:
@@ -169,14 +200,18 @@ def _sleep(step: Step) -> Flow[None]:
     if scope.agenda.listeners and not step.is_cancelled:
         yield commands.ReadInbox()
     yield from _await_earlier_waits(step)
-    yield _save(step, step.record or step.base if step.is_cancelled else ended(step, {"result": None}))
+    yield _save(
+        step, step.record or step.base if step.is_cancelled else ended(step, {"result": None})
+    )
 
 
 def _receive(step: Step) -> Flow[None]:
     journal, agenda, record = step.scope.journal, step.scope.agenda, step.record
     due = yield from _deadline(step)
     step.base |= {"receives": True, **({"next": due} if due < math.inf else {})}
-    moment = max(due, step.base.get("since", 0))  # a deadline in the past still admits the messages that are waiting
+    moment = max(
+        due, step.base.get("since", 0)
+    )  # a deadline in the past still admits the messages that are waiting
     if not step.is_cancelled:
         agenda.set(step, moment, listens=True)
         journal.put(step.key, dict(step.base))
@@ -192,7 +227,10 @@ def _receive(step: Step) -> Flow[None]:
         if isinstance(reply, Ended):
             outcome = reply.outcome
         elif agenda.arrival() < (moment + SIMULTANEOUS if journal.format >= 4 else math.inf):
-            moment, outcome = -math.inf, journal.about["inbox"].pop(0)  # the other waits follow its delivery
+            moment, outcome = (
+                -math.inf,
+                journal.about["inbox"].pop(0),
+            )  # the other waits follow its delivery
         elif reply.now >= due or agenda.arrival() < math.inf:
             outcome = {**(step.op.default or {}), "timed_out": True}
     if outcome is not None:
@@ -203,7 +241,9 @@ def _receive(step: Step) -> Flow[None]:
 def _await_earlier_waits(step: Step) -> Flow[None]:
     """Hold a wait that could end until the program has reacted to all earlier messages and timers."""
     scope = step.scope
-    has_rivals = len(scope.agenda) > 1 or scope.has_unmatched() or (step.op.is_async and step.op.is_side)
+    has_rivals = (
+        len(scope.agenda) > 1 or scope.has_unmatched() or (step.op.is_async and step.op.is_side)
+    )
     if has_rivals and not (step.is_cancelled or step.op.blocks):
         yield from scope.hold(step)
 
@@ -211,18 +251,27 @@ def _await_earlier_waits(step: Step) -> Flow[None]:
 def _child(step: Step) -> Flow[None]:
     """Save the child's id before the child starts, so that every replay starts the same run."""
     record, agenda = step.record, step.scope.agenda
-    if step.scope.journal.about.get("children", {}).get(step.op.child or record.get("child")) and not step.is_cancelled:
-        agenda.set(step, -math.inf)  # the child has sent a notice while no worker had the run, so it precedes overdue timers
+    if (
+        step.scope.journal.about.get("children", {}).get(step.op.child or record.get("child"))
+        and not step.is_cancelled
+    ):
+        agenda.set(
+            step, -math.inf
+        )  # the child has sent a notice while no worker had the run, so it precedes overdue timers
     reply = yield commands.NameChild(record)
     if not isinstance(reply, Ended):
         step.base |= reply.fields
-        if ("again" in record or only(record, *reply.fields) != reply.fields) and not step.is_cancelled:
+        if (
+            "again" in record or only(record, *reply.fields) != reply.fields
+        ) and not step.is_cancelled:
             yield _save(step, dict(step.base))
         if not step.is_cancelled and not isinstance(reply := (yield commands.StartChild()), Ended):
             step.base["started"] = True
             if "started" not in step.record:
                 step.scope.journal.put(step.key, {**(step.record or step.base), "started": True})
-            while not (step.is_cancelled or isinstance(reply := (yield commands.AwaitChild()), Ended)):
+            while not (
+                step.is_cancelled or isinstance(reply := (yield commands.AwaitChild()), Ended)
+            ):
                 agenda.remove(step)
     if step.is_cancelled:
         yield commands.CancelChild()
@@ -267,7 +316,11 @@ def see(step: Step, event: Seen) -> None:
     if step.is_undelivered and step.moves_to_end:
         delivered = without(record, "unseen", "after") | _after(step) | event.stamp
         # Without a timer or another step, nothing can overtake this outcome in a replay.
-        is_minor = not event.stamp and len(step.scope.shared.running) == 1 and delivered.get("after") == record.get("after")
+        is_minor = (
+            not event.stamp
+            and len(step.scope.shared.running) == 1
+            and delivered.get("after") == record.get("after")
+        )
         journal.put(step.key, delivered, last=True, is_minor=is_minor)
     elif "unseen" in record:
         journal.put(step.key, without(record, "unseen") | event.stamp)

@@ -73,10 +73,20 @@ class Waits:
         for key, record in self._keyed.items():
             self._keyed_by_anchor[_anchor_and_kind(record)][key] = None
         records = {key: record for key, record in records.items() if "wait" in record}
-        self._records, self._dormant, self._code, self._owners = records, dormant, scope.shared.code, Owners()
+        self._records, self._dormant, self._code, self._owners = (
+            records,
+            dormant,
+            scope.shared.code,
+            Owners(),
+        )
         self._free: dict[Identity, dict[str, None]] = collections.defaultdict(dict)
-        self._by_place = sorted((record["place"], key) for key, record in (records | self._keyed).items())
-        for key in sorted(records, key=lambda key: scope.parse_key(key, is_sleep=records[key]["wait"][0] == "sleep")):
+        self._by_place = sorted(
+            (record["place"], key) for key, record in (records | self._keyed).items()
+        )
+        for key in sorted(
+            records,
+            key=lambda key: scope.parse_key(key, is_sleep=records[key]["wait"][0] == "sleep"),
+        ):
             self._owners.add(identity_of(records[key]), label_of(records[key]))
             for index in _indexes_of(records[key]):
                 self._free[index][key] = None
@@ -119,11 +129,22 @@ class Waits:
             if keys := self._free.get((label, identity)):
                 return next(iter(keys))
         others = itertools.islice(self._free.get(identity, ()), MAX_COMPARED)
-        return next((key for key in others if not self._owners.is_reserved(identity, label_of(self._records[key]), op.branch)), "")
+        return next(
+            (
+                key
+                for key in others
+                if not self._owners.is_reserved(identity, label_of(self._records[key]), op.branch)
+            ),
+            "",
+        )
 
     def lender(self, op: Operation, identity: Identity, anchors: Iterable[str], place: int) -> str:
         """Return the first free wait after a place with the same duration and one of some anchors, or with the same anchor."""
-        keys = (self._first(op, (anchor, *identity[1:]), place) for anchor in anchors) if self.any_after(place) else ()
+        keys = (
+            (self._first(op, (anchor, *identity[1:]), place) for anchor in anchors)
+            if self.any_after(place)
+            else ()
+        )
         found = filter(None, [self._first(op, identity[:2]), *keys])
         return min(found, key=lambda key: self._records[key]["place"], default="")
 
@@ -138,9 +159,15 @@ class Waits:
         found: dict[str, Record] = {}
         for anchor in anchors:
             index = anchor, op.kind.value
-            found |= {key: self._records[key] for key in self._find(op, index, place) if may_be_keyless}
+            found |= {
+                key: self._records[key] for key in self._find(op, index, place) if may_be_keyless
+            }
             found |= {key: self._keyed[key] for key in self._find_keyed(op, index, place)}
-        keys = [key for key, record in found.items() if self.is_binding(key) and not self._is_another_wait(op, record)]
+        keys = [
+            key
+            for key, record in found.items()
+            if self.is_binding(key) and not self._is_another_wait(op, record)
+        ]
         return sorted(keys, key=lambda key: (found[key]["place"], key))
 
     def _is_another_wait(self, op: Operation, record: Record) -> bool:
@@ -167,4 +194,6 @@ class Waits:
                 yield key
 
     def _is_ahead(self, op: Operation, key: str, record: Record, place: int) -> bool:
-        return record["place"] > place and (key not in self._dormant or set(record["handles"]).issubset(op.handles))
+        return record["place"] > place and (
+            key not in self._dormant or set(record["handles"]).issubset(op.handles)
+        )

@@ -20,7 +20,18 @@ from .._tasks.hang import HangDetector
 from .._tasks.waits import block
 from .._transport.connection import Connection
 from .._transport.http import Transport
-from .lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
+from .lease import (
+    COVERED,
+    DUE,
+    ENDED,
+    MAX_RENEWALS,
+    OWN,
+    RENEW_FRACTION,
+    SAFE_FRACTION,
+    Slot,
+    renew,
+    report_step_limit,
+)
 from .renewer import renewer
 
 log = logging.getLogger("hawserdb")
@@ -65,9 +76,13 @@ class Hold:
         self._seen: str | None = None
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
-        self._on_end: list[Callable[[], None]] = []  # wake the waiters when the ownership is lost or released
+        self._on_end: list[
+            Callable[[], None]
+        ] = []  # wake the waiters when the ownership is lost or released
         self._is_adopted = False  # whether a worker got the claim from a queue
-        self._log_loss: Callable[[str], None] | None = None  # gets the reason when a granted ownership is lost
+        self._log_loss: Callable[[str], None] | None = (
+            None  # gets the reason when a granted ownership is lost
+        )
         self.waits_for = ""
         """What the owner is waiting for, as shown in health reports."""
         self._report: Callable[[], dict[str, Any]] | None = None
@@ -77,7 +92,9 @@ class Hold:
         self._confirmed = -math.inf  # when this process sent its last confirmed renewal
         self._slot: Slot | None = None  # the memory shared with the renewer
         self._last_sent: dict[str, Any] = {}  # the last message sent to the renewer
-        self._sharing = threading.RLock()  # guards writes to the slot, which another lease reuses later
+        self._sharing = (
+            threading.RLock()
+        )  # guards writes to the slot, which another lease reuses later
         self._reason = ""
         self._released = False
 
@@ -105,7 +122,11 @@ class Hold:
         elif self._covered() == ENDED:
             self._lose("the cluster ended the lease while this process was busy")
         elif self.left <= 0:
-            hint = f" (leases are not renewed while the interpreter is blocked: {renewer.absent})" if renewer.absent else ""
+            hint = (
+                f" (leases are not renewed while the interpreter is blocked: {renewer.absent})"
+                if renewer.absent
+                else ""
+            )
             self._lose(f"no renewal was confirmed for {SAFE_FRACTION * self.ttl:g} s{hint}")
 
     def _lose(self, reason: str) -> None:
@@ -153,8 +174,18 @@ class Hold:
         if self._pid != os.getpid():
             return None
         with self._sharing:  # otherwise an older report could be sent last
-            report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
-            message = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
+            report = self._report and {
+                "lease": self.lease,
+                "namespace": self._db.namespace,
+                "agent": self.name,
+                **self._report(),
+            }
+            message = {
+                "lease": self.lease,
+                "ttl": self.ttl,
+                "report": report,
+                "cluster": self._db._transport.settings(),
+            }
             if self._slot and message != self._last_sent:
                 self._last_sent = message
                 renewer.update(self._slot, message)
@@ -178,7 +209,9 @@ class Hold:
     @property
     def left(self) -> float:
         """The seconds for which the ownership is still guaranteed."""
-        at = now()  # read the clock first, so that renewals count if another thread blocks this one here
+        at = (
+            now()
+        )  # read the clock first, so that renewals count if another thread blocks this one here
         covered = self._covered()
         if self._reason or covered == ENDED or self._pid != os.getpid():
             return 0
@@ -206,7 +239,9 @@ class Hold:
     def _log_holders(self) -> None:
         """Log the current holders during a wait without a timeout. The caller itself may be one of them."""
         with contextlib.suppress(HawserError):
-            holders = [holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]]
+            holders = [
+                holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]
+            ]
             if self._db.instance in holders:
                 log.warning(
                     "waiting for %r, which this process already holds; waiting inside the block that holds it is a deadlock",
@@ -217,17 +252,28 @@ class Hold:
 
     def _borrow(self) -> bool:
         """Use the claim that `hawser agent run` holds for this process, if any. Waiting for that claim would deadlock."""
-        fence = self._db._given.get(f"{self._db.namespace}/{self.name}") if self._path.startswith("claims/") else None
+        fence = (
+            self._db._given.get(f"{self._db.namespace}/{self.name}")
+            if self._path.startswith("claims/")
+            else None
+        )
         if not fence or not any(
-            h["fence"] == fence and not h["ending"] for h in self._db.call("GET", self._path).json()["holders"]
+            h["fence"] == fence and not h["ending"]
+            for h in self._db.call("GET", self._path).json()["holders"]
         ):
             return False
         self._grant = {"head": 0}
         with contextlib.suppress(NotFound):
             answer = self._db.call("GET", "agents/" + self.name)
             if newest := answer.json().get("version"):
-                self._grant, self._seen = {"head": newest["version"], "version": newest}, answer.headers["Hawser-Seen"]
-        self.fence, self._confirmed = fence, math.inf  # the command terminates this process when the claim ends
+                self._grant, self._seen = (
+                    {"head": newest["version"], "version": newest},
+                    answer.headers["Hawser-Seen"],
+                )
+        self.fence, self._confirmed = (
+            fence,
+            math.inf,
+        )  # the command terminates this process when the claim ends
         return True
 
     def _wait(self, end: float | None) -> None:
@@ -249,14 +295,24 @@ class Hold:
                 self.lease = ""
                 continue
             grant = answer.json()
-            self._db._clock.observe(grant.get("time_ms"), sent_at)  # nodes before 0.4.0 do not report the time here
+            self._db._clock.observe(
+                grant.get("time_ms"), sent_at
+            )  # nodes before 0.4.0 do not report the time here
             self._share(DUE, self._due)
-            if grant["granted"] and self.left > 0 and not self._released:  # otherwise another process may be the owner by now
-                self._grant, self.fence, self._seen = grant, grant["fence"], answer._fields.get("hawser-seen")
+            if (
+                grant["granted"] and self.left > 0 and not self._released
+            ):  # otherwise another process may be the owner by now
+                self._grant, self.fence, self._seen = (
+                    grant,
+                    grant["fence"],
+                    answer._fields.get("hawser-seen"),
+                )
                 return
             late += grant["granted"]
             if late >= MAX_LATE_GRANTS and not remaining:
-                raise Busy(f"every grant of {self.name!r} arrived after its TTL of {self.ttl:g} s had expired; increase the TTL")
+                raise Busy(
+                    f"every grant of {self.name!r} arrived after its TTL of {self.ttl:g} s had expired; increase the TTL"
+                )
             if not grant["granted"] and end is not None and now() >= end:
                 raise Busy(f"{self.name!r} has another owner")
         raise OwnershipLost(f"the wait for {self.name!r} was cancelled")
@@ -267,7 +323,9 @@ class Hold:
         sent = now()
         self._confirmed, self.lease, self._reason = sent, secrets.token_hex(16), ""
         self._db._transport.call(
-            "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._instance or self._db.instance}
+            "PUT",
+            "leases/" + self.lease,
+            query={"ttl_ms": int(1000 * self.ttl), "instance": self._instance or self._db.instance},
         )
         self._start_renewals(sent + QUEUE_TIMEOUT)
 
@@ -296,7 +354,9 @@ class Hold:
         self._released = True
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return
-        self._reason = self._reason or "it was released"  # set before another process can acquire the ownership
+        self._reason = (
+            self._reason or "it was released"
+        )  # set before another process can acquire the ownership
         for wake in self._on_end:
             wake()
         self._close()
@@ -332,12 +392,17 @@ class Keeper:
             self._reset()
         with self._changed:
             self._holds[hold.lease] = hold
-            if hold._report or min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due) < self._wakes_at:
+            if (
+                hold._report
+                or min(hold._confirmed + RENEW_FRACTION * hold.ttl, hold._due) < self._wakes_at
+            ):
                 self._changed.notify()
             was_running, self._running = self._running, True
         # Outside the lock: start() switches greenlets, and a lock from before gevent's patching does not exclude them.
         if not was_running:
-            threading.Thread(target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True).start()
+            threading.Thread(
+                target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True
+            ).start()
 
     def remove(self, hold: Hold) -> None:
         """Stop renewing a hold."""
@@ -345,7 +410,9 @@ class Keeper:
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
-                if not self._holds and not (hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER):
+                if not self._holds and not (
+                    hold._is_adopted and self._wakes_at <= now() + KEEPER_LINGER
+                ):
                     self._changed.notify()
 
     def _run(self, changed: threading.Condition) -> None:
@@ -357,15 +424,22 @@ class Keeper:
             for _, hold in holds:
                 hold._check_expiry()
             owned = [(lease, hold) for lease, hold in holds if not hold._reason]
-            if not any(hold._report or began >= hold._confirmed + RENEW_FRACTION * hold.ttl for _, hold in owned):
+            if not any(
+                hold._report or began >= hold._confirmed + RENEW_FRACTION * hold.ttl
+                for _, hold in owned
+            ):
                 owned = []  # another hold has begun or ended, which is no reason for a request
             for i in range(0, len(owned), MAX_RENEWALS):
                 self._renew(dict(owned[i : i + MAX_RENEWALS]))
             with changed:
                 stalled = [hold for hold in self._holds.values() if hold._reason == STALLED]
-                self._holds = {lease: hold for lease, hold in self._holds.items() if not hold._reason}
+                self._holds = {
+                    lease: hold for lease, hold in self._holds.items() if not hold._reason
+                }
             if stalled:
-                limit = min(hold.ttl / 3 for hold in [*stalled, *dict(holds).values()])  # the other holds need renewals
+                limit = min(
+                    hold.ttl / 3 for hold in [*stalled, *dict(holds).values()]
+                )  # the other holds need renewals
                 report_step_limit(self._transport, [hold._sync_report() for hold in stalled], limit)
             with changed:
                 if not self._holds:
@@ -373,7 +447,11 @@ class Keeper:
                     return
                 # Wake up in time for the next renewal, and to detect an expired hold.
                 pause = min(
-                    min((began if owned else hold._confirmed) + RENEW_FRACTION * hold.ttl - now(), hold.left, hold._due - now())
+                    min(
+                        (began if owned else hold._confirmed) + RENEW_FRACTION * hold.ttl - now(),
+                        hold.left,
+                        hold._due - now(),
+                    )
                     for hold in self._holds.values()
                 )
                 self._wakes_at = now() + pause

@@ -17,7 +17,9 @@ SAFE_FRACTION = 0.9  # the fraction of the TTL that counts as guaranteed, to all
 RENEW_FRACTION = 1 / 6  # the fraction of the TTL after which a lease is renewed
 MAX_RENEWALS = 4096  # leases per request
 MAX_REPORTS = 1024  # reports per request
-UNHEALTHY_AFTER = 3  # consecutive reports with a problem after which the leader considers an instance unhealthy
+UNHEALTHY_AFTER = (
+    3  # consecutive reports with a problem after which the leader considers an instance unhealthy
+)
 
 
 def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
@@ -27,7 +29,9 @@ def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
     """
     if not silence or now() <= silence[1]:
         return ""
-    return f"a step shows no progress for {now() - silence[0]:.0f}s" + (" and seems to hang" if adaptive else "")
+    return f"a step shows no progress for {now() - silence[0]:.0f}s" + (
+        " and seems to hang" if adaptive else ""
+    )
 
 
 def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
@@ -38,9 +42,16 @@ def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
     return sent
 
 
-def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float) -> dict[str, str] | None:
+def renew(
+    transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float
+) -> dict[str, str] | None:
     """Renew leases in one request. Return the lost leases with their reasons, or None if no node confirms in time."""
-    body = json.dumps({"leases": leases, "reports": [_with_hang_check(report) for report in reports[:MAX_REPORTS]]}).encode()
+    body = json.dumps(
+        {
+            "leases": leases,
+            "reports": [_with_hang_check(report) for report in reports[:MAX_REPORTS]],
+        }
+    ).encode()
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)
@@ -49,16 +60,25 @@ def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping
     return {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}
 
 
-def report_step_limit(transport: Transport, reports: Sequence[Mapping[str, Any] | None], limit: float) -> None:
+def report_step_limit(
+    transport: Transport, reports: Sequence[Mapping[str, Any] | None], limit: float
+) -> None:
     """Report the steps that have exceeded their limits, so that the cluster records why their claims end.
 
     A report counts only together with a renewal. This renewal is the last one for these leases.
     """
     final = [
-        {**report, "silence": (report["silence"][0], 0), "yield": True} for report in reports if report and report.get("silence")
+        {**report, "silence": (report["silence"][0], 0), "yield": True}
+        for report in reports
+        if report and report.get("silence")
     ]
     if final:
-        renew(transport, [report["lease"] for report in final], [report for report in final for _ in range(UNHEALTHY_AFTER)], limit)
+        renew(
+            transport,
+            [report["lease"] for report in final],
+            [report for report in final for _ in range(UNHEALTHY_AFTER)],
+            limit,
+        )
 
 
 # The words of a slot. Each word has one writer, so neither process ever waits for the other.
@@ -88,4 +108,6 @@ class Slot:
         return milliseconds / 1000 if tag == self.tag else 0
 
     def __setitem__(self, word: int, seconds: float) -> None:
-        self._words[WORDS * self.index + word] = self.tag * TIMES + int(max(min(1000 * seconds, TIMES - 1), 0))
+        self._words[WORDS * self.index + word] = self.tag * TIMES + int(
+            max(min(1000 * seconds, TIMES - 1), 0)
+        )

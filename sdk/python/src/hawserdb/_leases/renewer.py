@@ -127,18 +127,28 @@ class Renewer:
             if not self._running:
                 self._unsent.clear()
             elif self._unsent:
-                with contextlib.suppress(OSError):  # the next call sends the rest, or finds the renewer dead
-                    del self._unsent[: self._running[1].send(bytes(self._unsent), getattr(socket, "MSG_NOSIGNAL", 0))]
+                with contextlib.suppress(
+                    OSError
+                ):  # the next call sends the rest, or finds the renewer dead
+                    del self._unsent[
+                        : self._running[1].send(
+                            bytes(self._unsent), getattr(socket, "MSG_NOSIGNAL", 0)
+                        )
+                    ]
 
     def _give_up(self, reason: str) -> None:
         self.absent = reason
-        log.info("claims and locks will not be renewed while the interpreter is blocked: %s", reason)
+        log.info(
+            "claims and locks will not be renewed while the interpreter is blocked: %s", reason
+        )
 
     def _start(self) -> None:
         if reason := _unsupported_reason():
             self._give_up(reason)
             return
-        self._started = math.inf  # under gevent, other greenlets run during the start, and may pass the lock
+        self._started = (
+            math.inf
+        )  # under gevent, other greenlets run during the start, and may pass the lock
         try:
             self._spawn()
         except Exception as error:  # sandboxes and patched modules raise arbitrary exceptions
@@ -151,7 +161,9 @@ class Renewer:
             self._file = _memory()
             self._file.truncate(8 * WORDS * SLOTS)
             self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
-            if util := sys.modules.get("multiprocessing.util"):  # children of multiprocessing exit without running atexit handlers
+            if util := sys.modules.get(
+                "multiprocessing.util"
+            ):  # children of multiprocessing exit without running atexit handlers
                 util.Finalize(None, self.close, exitpriority=0)
         flags = "-ISB" if sys.dont_write_bytecode else "-IS"
         ours, theirs = socket.socketpair()

@@ -24,9 +24,22 @@ from typing import Any
 
 from .._base.monotonic import now
 from .._transport.http import Transport
-from .lease import COVERED, DUE, ENDED, MAX_RENEWALS, OWN, RENEW_FRACTION, SAFE_FRACTION, Slot, renew, report_step_limit
+from .lease import (
+    COVERED,
+    DUE,
+    ENDED,
+    MAX_RENEWALS,
+    OWN,
+    RENEW_FRACTION,
+    SAFE_FRACTION,
+    Slot,
+    renew,
+    report_step_limit,
+)
 
-LATE_FRACTION = 1 / 4  # the renewer takes over when the parent has not renewed for this fraction of the TTL
+LATE_FRACTION = (
+    1 / 4
+)  # the renewer takes over when the parent has not renewed for this fraction of the TTL
 MAX_POLL = 1.0  # maximum seconds between two checks of the parent
 READ_PAUSE = 0.04  # seconds between two reads, so that a parent with many short leases does not wake this process for each
 
@@ -39,18 +52,25 @@ class Lease:
         self.id, self.report = message["lease"], message["report"]
         self.ttl: float = message["ttl"]
         self.cluster = json.dumps(message["cluster"])
-        self.is_over_limit = False  # the step has exceeded its limit, and the final renewal has been sent
+        self.is_over_limit = (
+            False  # the step has exceeded its limit, and the final renewal has been sent
+        )
 
     def left(self, at: float) -> float:
         """Return the seconds for which the lease is still guaranteed."""
         covered = self.slot[COVERED]
-        return 0 if covered == ENDED else max(self.slot[OWN], covered) + SAFE_FRACTION * self.ttl - at
+        return (
+            0 if covered == ENDED else max(self.slot[OWN], covered) + SAFE_FRACTION * self.ttl - at
+        )
 
     def needs_renewal(self, at: float) -> bool:
         """Report whether the parent is late, and still wants the lease or has not reported the end of a step's limit."""
         if 0 < self.slot[DUE] <= at and self.report and not self.is_over_limit:
             return at - self.slot[OWN] >= LATE_FRACTION * self.ttl and self.left(at) > 0
-        is_late = at - self.slot[OWN] >= LATE_FRACTION * self.ttl and at - self.slot[COVERED] >= RENEW_FRACTION * self.ttl
+        is_late = (
+            at - self.slot[OWN] >= LATE_FRACTION * self.ttl
+            and at - self.slot[COVERED] >= RENEW_FRACTION * self.ttl
+        )
         return is_late and at < self.slot[DUE] and self.left(at) > 0
 
 
@@ -78,7 +98,12 @@ class Cluster:
         for i in range(0, len(leases), MAX_RENEWALS):
             part, sent = leases[i : i + MAX_RENEWALS], now()
             limit = min(min(lease.left(sent), lease.ttl / 3) for lease in part)
-            lost = renew(self._transport, [lease.id for lease in part], [lease.report for lease in part if lease.report], limit)
+            lost = renew(
+                self._transport,
+                [lease.id for lease in part],
+                [lease.report for lease in part if lease.report],
+                limit,
+            )
             for lease in part:
                 if lost is not None and lease.slot[DUE]:
                     lease.slot[COVERED] = ENDED if lease.id in lost else sent
@@ -92,7 +117,9 @@ def is_running(pid: int) -> bool:
         if sys.platform == "linux":
             state = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2]
         else:
-            state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=MAX_POLL)  # noqa: S603
+            state = subprocess.check_output(  # noqa: S603
+                ["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=MAX_POLL
+            )  # noqa: RUF100, S603
     return state.strip()[:1] not in (b"", b"T", b"t", b"Z", b"X")
 
 
@@ -117,7 +144,10 @@ def main(parent: int, memory: int) -> None:
         if at < next_check:
             continue
         leases = {index: lease for index, lease in leases.items() if lease.slot[DUE]}
-        clusters = {key: clusters.get(key) or Cluster(key) for key in {lease.cluster for lease in leases.values()}}
+        clusters = {
+            key: clusters.get(key) or Cluster(key)
+            for key in {lease.cluster for lease in leases.values()}
+        }
         late = defaultdict(list)
         for lease in leases.values():
             if lease.needs_renewal(at):
@@ -125,4 +155,6 @@ def main(parent: int, memory: int) -> None:
         if late and is_running(parent):
             for key, batch in late.items():
                 clusters[key].renew(batch)
-        next_check = at + min([MAX_POLL, *(RENEW_FRACTION / 2 * lease.ttl for lease in leases.values())])
+        next_check = at + min(
+            [MAX_POLL, *(RENEW_FRACTION / 2 * lease.ttl for lease in leases.values())]
+        )

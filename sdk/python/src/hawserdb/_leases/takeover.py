@@ -18,13 +18,19 @@ from .lease import hang
 log = logging.getLogger("hawserdb")
 
 TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
-LOOKBACK = datetime.timedelta(seconds=10)  # a problem this shortly before an owner's last renewal explains its silence
+LOOKBACK = datetime.timedelta(
+    seconds=10
+)  # a problem this shortly before an owner's last renewal explains its silence
 
 
 def log_loss(hold: Hold, reason: str) -> None:
     """Log the loss of a claim at once. A step that hangs never notices the loss."""
     problem = "" if reason == STALLED else hang(hold._hang_detector.silence)
-    log.warning("this process lost ownership of agent %r: %s", hold.name, "; ".join(filter(None, (reason, problem))))
+    log.warning(
+        "this process lost ownership of agent %r: %s",
+        hold.name,
+        "; ".join(filter(None, (reason, problem))),
+    )
 
 
 def log_takeover(hold: Hold) -> None:
@@ -37,7 +43,12 @@ def log_takeover(hold: Hold) -> None:
             if event and event["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
                 event = _first_owner_change(hold, since=event["since"], until=holder["since"])
             if event:
-                log.warning("this process is taking over agent %r: %s%s", hold.name, event["text"], _last_problem(hold, event))
+                log.warning(
+                    "this process is taking over agent %r: %s%s",
+                    hold.name,
+                    event["text"],
+                    _last_problem(hold, event),
+                )
 
 
 def follows_expired_claim(hold: Hold) -> bool:
@@ -47,7 +58,10 @@ def follows_expired_claim(hold: Hold) -> bool:
     if not version or hold._epoch <= version["epoch"] + 2:
         return False
     with contextlib.suppress(HawserError):
-        return any(event.get("reason") == "expired" for event in _history(hold, since=version["created_at"]))
+        return any(
+            event.get("reason") == "expired"
+            for event in _history(hold, since=version["created_at"])
+        )
     return False
 
 
@@ -56,8 +70,14 @@ def _last_problem(hold: Hold, loss: Any) -> str:
     if loss.get("reason") != "expired" or not loss.get("since"):
         return ""
     with contextlib.suppress(HawserError):
-        events = _history(hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"])
-        changes = [m for m in events if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")]
+        events = _history(
+            hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"]
+        )
+        changes = [
+            m
+            for m in events
+            if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")
+        ]
         if changes and changes[-1]["kind"] == "UNHEALTHY":
             return f"; before that, {changes[-1]['text']}"
     return ""
@@ -65,8 +85,17 @@ def _last_problem(hold: Hold, loss: Any) -> str:
 
 def _first_owner_change(hold: Hold, **span: str) -> Any:
     """Return the first loss or takeover of the agent in the cluster's history, or None."""
-    return next((event for event in _history(hold, **span) if event["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
+    return next(
+        (
+            event
+            for event in _history(hold, **span)
+            if event["kind"] in ("CLAIM_LOST", "TAKEN_OVER")
+        ),
+        None,
+    )
 
 
 def _history(hold: Hold, **span: str) -> Any:
-    return hold._db.call("GET", "cluster/history", query={"agent": hold.name, **span}, timeout=TIMEOUT).json()["moments"]
+    return hold._db.call(
+        "GET", "cluster/history", query={"agent": hold.name, **span}, timeout=TIMEOUT
+    ).json()["moments"]

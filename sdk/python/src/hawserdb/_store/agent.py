@@ -75,7 +75,11 @@ class _UnconfirmedSave:
 
     def made(self, version: Version, instance: str) -> bool:
         """Report whether this save created ``version``."""
-        return (self.parent, self.sha256, instance) == (version.parent, version.sha256, version.instance)
+        return (self.parent, self.sha256, instance) == (
+            version.parent,
+            version.sha256,
+            version.instance,
+        )
 
 
 class Client(Holder, Protocol):
@@ -178,7 +182,10 @@ class Agent:
             # Only claims refresh the estimate of the cluster's time, so an ordinary client's estimate may be old.
             clock = self._db._clock.read if self._db._clock.is_test else time.time
             labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
-        messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
+        messages = Messages(
+            [m.number for m in consume],
+            [(to, _state.encode(payload)[0], {}) for to, payload in send],
+        )
         return self._save_encoded(
             data,
             content_type,
@@ -218,7 +225,10 @@ class Agent:
 
         def write() -> Version:
             if messages:
-                return save_all(self._db, [Saving(self, data, content_type, labels or {}, schema, messages, tagging)])[0]
+                return save_all(
+                    self._db,
+                    [Saving(self, data, content_type, labels or {}, schema, messages, tagging)],
+                )[0]
             return self._made(self._put(data, headers, overwrite, hints), data)
 
         this = _UnconfirmedSave(self.head, digest.hex(), labels or {}, schema, messages, tagging)
@@ -237,20 +247,41 @@ class Agent:
             elif not overwrite:  # otherwise another process has just created the agent
                 raise
         return self._save_encoded(
-            data, content_type, labels=labels, schema=schema, overwrite=overwrite, messages=messages, tagging=tagging
+            data,
+            content_type,
+            labels=labels,
+            schema=schema,
+            overwrite=overwrite,
+            messages=messages,
+            tagging=tagging,
         )
 
-    def _put(self, data: bytes, headers: dict[str, str], overwrite: bool, hints: Sequence[tuple[int, int]]) -> Answer:
+    def _put(
+        self,
+        data: bytes,
+        headers: dict[str, str],
+        overwrite: bool,
+        hints: Sequence[tuple[int, int]],
+    ) -> Answer:
         """Send a state, or a delta against the previous state."""
         base = self._cache.base[1]
-        delta = None if overwrite else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
+        delta = (
+            None
+            if overwrite
+            else self._cache.delta(self.head, data, may_search=self._may_search(base), hints=hints)
+        )
         if delta is None:
             return self._write("PUT", data, headers, overwrite)
         headers = {**headers, "Idempotency-Key": os.urandom(16).hex()}
         try:
-            kinds = {"Content-Type": _delta.CONTENT_TYPE, "Hawser-Content-Type": headers["Content-Type"]}
+            kinds = {
+                "Content-Type": _delta.CONTENT_TYPE,
+                "Hawser-Content-Type": headers["Content-Type"],
+            }
             # However short the delta is, the node restores the base and rebuilds the whole state.
-            return self._write("PUT", delta, {**headers, **kinds}, wait=time_for(len(base) + len(data)))
+            return self._write(
+                "PUT", delta, {**headers, **kinds}, wait=time_for(len(base) + len(data))
+            )
         except HawserError as error:
             if error.code != "keyframe_needed":
                 raise
@@ -269,10 +300,32 @@ class Agent:
         """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
         condition = self._latest() if overwrite else self._condition()
         key = headers.get("Idempotency-Key") or os.urandom(16).hex()
-        all_headers = {"Idempotency-Key": key, **headers, **condition, **self._fence(), **self._claim_headers}
-        if self._batcher and data is not None and len(data) <= MAX_PART and not wait and path in ("state/", "append/"):
-            return cast("Answer", self._batcher.send(method, path + self.name, query, all_headers, data))
-        return self._db.call(method, path + self.name, query=query, headers=all_headers, body=data, write=True, wait=wait)
+        all_headers = {
+            "Idempotency-Key": key,
+            **headers,
+            **condition,
+            **self._fence(),
+            **self._claim_headers,
+        }
+        if (
+            self._batcher
+            and data is not None
+            and len(data) <= MAX_PART
+            and not wait
+            and path in ("state/", "append/")
+        ):
+            return cast(
+                "Answer", self._batcher.send(method, path + self.name, query, all_headers, data)
+            )
+        return self._db.call(
+            method,
+            path + self.name,
+            query=query,
+            headers=all_headers,
+            body=data,
+            write=True,
+            wait=wait,
+        )
 
     def _condition(self) -> dict[str, str]:
         condition = {"If-Match": f'"{self.head}"'} if self.head else {"If-None-Match": "*"}
@@ -310,15 +363,33 @@ class Agent:
         return version
 
     @overload
-    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None) -> Any: ...
-    @overload
-    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any) -> Any: ...
-    @overload
-    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, as_: type[T]) -> T: ...
-    @overload
-    def load(self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: D, as_: type[T]) -> T | D: ...
     def load(
-        self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any = MISSING, as_: Any = None
+        self, *, version: int | None = None, label: Mapping[str, str] | None = None
+    ) -> Any: ...
+    @overload
+    def load(
+        self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any
+    ) -> Any: ...
+    @overload
+    def load(
+        self, *, version: int | None = None, label: Mapping[str, str] | None = None, as_: type[T]
+    ) -> T: ...
+    @overload
+    def load(
+        self,
+        *,
+        version: int | None = None,
+        label: Mapping[str, str] | None = None,
+        default: D,
+        as_: type[T],
+    ) -> T | D: ...
+    def load(
+        self,
+        *,
+        version: int | None = None,
+        label: Mapping[str, str] | None = None,
+        default: Any = MISSING,
+        as_: Any = None,
     ) -> Any:
         """Load the newest state, on which the next save builds.
 
@@ -344,7 +415,9 @@ class Agent:
             Corrupt: The state does not match its checksum.
         """
         try:
-            return self._load(lambda state, kind: _state.decode(state, kind, as_), version=version, label=label)
+            return self._load(
+                lambda state, kind: _state.decode(state, kind, as_), version=version, label=label
+            )
         except NotFound:
             if default is MISSING:
                 raise
@@ -365,17 +438,27 @@ class Agent:
             query["version"] = version
         headers = {"If-None-Match": f'"{unless}"'} if unless else None
         try:
-            answer = self._db.call("GET", "state/" + self.name, query=query, headers=headers, wait=wait)
+            answer = self._db.call(
+                "GET", "state/" + self.name, query=query, headers=headers, wait=wait
+            )
         except NotFound:
             if not query:
                 self.head, self._seen, self._lost = 0, None, None
             raise
         if answer.status == 304:
-            generations = {seen.partition(".")[0] for seen in (self._seen, answer._fields.get("hawser-seen")) if seen}
-            if len(generations) > 1:  # the cluster was restored, so the number can name another state, and a write would fail
+            generations = {
+                seen.partition(".")[0]
+                for seen in (self._seen, answer._fields.get("hawser-seen"))
+                if seen
+            }
+            if (
+                len(generations) > 1
+            ):  # the cluster was restored, so the number can name another state, and a write would fail
                 return self._load(read, version=version, label=label, wait=wait)
             raise Unchanged
-        number = int(answer._fields["etag"].strip('W/"'))  # a proxy may turn the ETag into a weak one
+        number = int(
+            answer._fields["etag"].strip('W/"')
+        )  # a proxy may turn the ETag into a weak one
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
         if f"sha-256=:{digest}:" != answer._fields.get("repr-digest"):
             raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
@@ -395,7 +478,9 @@ class Agent:
         """
         return AgentInfo.of(self._db.call("GET", "agents/" + self.name).json())
 
-    def versions(self, *, limit: int | None = None, label: Mapping[str, str] | None = None) -> Iterator[Version]:
+    def versions(
+        self, *, limit: int | None = None, label: Mapping[str, str] | None = None
+    ) -> Iterator[Version]:
         """List the versions of the agent.
 
         Args:
@@ -405,7 +490,10 @@ class Agent:
         Yields:
             The versions, newest first.
         """
-        return map(Version.of, self._db._pages("versions/" + self.name, "versions", filter_of(label), limit))
+        return map(
+            Version.of,
+            self._db._pages("versions/" + self.name, "versions", filter_of(label), limit),
+        )
 
     def delete(self, *, purge: bool = False) -> None:
         """Delete the agent with all of its versions. :meth:`Agent.undelete` can restore it for 7 days.
@@ -425,7 +513,13 @@ class Agent:
         if self.head:
             self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
         else:
-            self._db.call("DELETE", "state/" + self.name, query={"purge": "true"}, headers=self._fence(), write=True)
+            self._db.call(
+                "DELETE",
+                "state/" + self.name,
+                query={"purge": "true"},
+                headers=self._fence(),
+                write=True,
+            )
         self.head, self._seen = 0, None
 
     def undelete(self) -> Version:
@@ -445,7 +539,10 @@ class Agent:
         Args:
             reason: Why the claim is ended.
         """
-        body, headers = json.dumps({"reason": reason}).encode(), {"Hawser-Instance": self._db.instance}
+        body, headers = (
+            json.dumps({"reason": reason}).encode(),
+            {"Hawser-Instance": self._db.instance},
+        )
         self._db.call("POST", "open/" + self.name, headers=headers, body=body, write=True)
 
     def rollback(self, version: int) -> Version:
@@ -473,7 +570,9 @@ class Agent:
             info = self.show()
             self.head = info.version.number if info.version else info.head
         body = json.dumps({"version": version}).encode()
-        return self._made(self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/"))
+        return self._made(
+            self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/")
+        )
 
     def fork(self, name: str, *, version: int | None = None) -> Agent:
         """Create a new agent from a version of this agent.
@@ -509,7 +608,11 @@ class Agent:
         Raises:
             NotFound: There is no such agent or version.
         """
-        self._db.call("POST", "pin/" + self.name, body=json.dumps({"version": version, "pinned": pinned}).encode())
+        self._db.call(
+            "POST",
+            "pin/" + self.name,
+            body=json.dumps({"version": version, "pinned": pinned}).encode(),
+        )
 
     def remove(self, *versions: int) -> None:
         """Remove versions permanently: all of them or none.
@@ -520,7 +623,9 @@ class Agent:
         Raises:
             HawserError: With the code ``"refused"``, if a version is the newest, is pinned or is in a cut.
         """
-        self._db.call("POST", "remove/" + self.name, body=json.dumps({"versions": versions}).encode())
+        self._db.call(
+            "POST", "remove/" + self.name, body=json.dumps({"versions": versions}).encode()
+        )
 
     def diff(self, old: int, new: int) -> Diff:
         """Compare two versions.
@@ -540,9 +645,13 @@ class Agent:
             NotFound: There is no such agent or version.
             VersionGone: One of the versions was removed.
         """
-        return Diff.of(self._db.call("GET", "diff/" + self.name, query={"from": old, "to": new}).json())
+        return Diff.of(
+            self._db.call("GET", "diff/" + self.name, query={"from": old, "to": new}).json()
+        )
 
-    def send(self, payload: Any, *, labels: Mapping[str, str] | None = None, create: bool = False) -> int:
+    def send(
+        self, payload: Any, *, labels: Mapping[str, str] | None = None, create: bool = False
+    ) -> int:
         """Send a message to the agent. The message stays in the inbox until a save consumes it.
 
         Args:
@@ -592,7 +701,9 @@ class Agent:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
-            if not messages and remaining <= self._poll:  # only a read that lasts until the deadline shows that nothing came
+            if (
+                not messages and remaining <= self._poll
+            ):  # only a read that lasts until the deadline shows that nothing came
                 return None
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
@@ -688,7 +799,9 @@ class Agent:
         >>> agent.effect("pay order 7", pay, "order 7")
         'receipt'
         """
-        return block(self._effect(id, bind(id, call, args, kwargs, key_as), args, on_unknown, key_as, as_))
+        return block(
+            self._effect(id, bind(id, call, args, kwargs, key_as), args, on_unknown, key_as, as_)
+        )
 
     async def _effect(
         self,
@@ -723,7 +836,13 @@ class Agent:
             result: The result that :meth:`Agent.effect` returns after ``"done"``.
             force: Resolve the effect even though its process still owns the agent.
         """
-        body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
+        body = {
+            "id": id,
+            "state": state,
+            "reason": reason,
+            "force": force,
+            **resolution_of(state, result),
+        }
         self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
 
     def follow_stream(self, *, after: str | None = None) -> StreamReader:
@@ -781,7 +900,9 @@ class Agent:
         for name, value in metrics.items():
             if not isinstance(value, SupportsFloat) or not math.isfinite(value):
                 raise Invalid(f"metric {name!r} must be a finite number, not {value!r}")
-        body = json.dumps({"metrics": {name: float(value) for name, value in metrics.items()}}).encode()
+        body = json.dumps(
+            {"metrics": {name: float(value) for name, value in metrics.items()}}
+        ).encode()
         try:
             return str(self._db.call("POST", "metrics/" + self.name, body=body).json()["odd"])
         except HawserError as error:
@@ -791,7 +912,9 @@ class Agent:
             return ""
 
     @contextlib.contextmanager
-    def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> Iterator[Owned]:
+    def claim(
+        self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0
+    ) -> Iterator[Owned]:
         """Own the agent during a ``with`` block. No other process can write to it in that time.
 
         >>> with agent.claim() as own:
@@ -811,7 +934,9 @@ class Agent:
             Busy: The agent did not become free within ``timeout``.
             Invalid: ``ttl`` is out of range.
         """
-        with held(Hold(self._db, "claims", self.name, ttl, {"priority": priority}), timeout) as hold:
+        with held(
+            Hold(self._db, "claims", self.name, ttl, {"priority": priority}), timeout
+        ) as hold:
             yield Owned(self._db, hold)
 
 

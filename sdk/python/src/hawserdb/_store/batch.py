@@ -36,7 +36,9 @@ class _Save:
     head: dict[str, Any]
     body: bytes
     result: Any = None  # stays None if the save was not part of a successful request
-    signal: threading.Lock = field(default_factory=lambda: threading.Lock())  # gevent may patch Lock after this import
+    signal: threading.Lock = field(
+        default_factory=lambda: threading.Lock()
+    )  # gevent may patch Lock after this import
 
 
 class SaveBatcher:
@@ -52,14 +54,23 @@ class SaveBatcher:
         self._waiting: list[_Save] = []
         self._in_flight = 0  # requests
 
-    def send(self, method: str, path: str, query: Mapping[str, str] | None, headers: Mapping[str, str], body: bytes) -> Any:
+    def send(
+        self,
+        method: str,
+        path: str,
+        query: Mapping[str, str] | None,
+        headers: Mapping[str, str],
+        body: bytes,
+    ) -> Any:
         """Send a save with an idempotency key, and return the response or raise the error, as :meth:`Hawser.call` does."""
         with self._lock:
             is_alone = not self._in_flight and not self._waiting
             self._in_flight += is_alone
         if is_alone:
             try:
-                return self._db.call(method, path, query=query, headers=headers, body=body, write=True)
+                return self._db.call(
+                    method, path, query=query, headers=headers, body=body, write=True
+                )
             finally:
                 self._finish([])
         route, _, agent = path.partition("/")
@@ -67,7 +78,9 @@ class SaveBatcher:
         batch = self._join(save, query if route == "append" else None)
         try:
             if len(batch) == 1:
-                return self._db.call(method, path, query=query, headers=headers, body=body, write=True)
+                return self._db.call(
+                    method, path, query=query, headers=headers, body=body, write=True
+                )
             if batch:
                 self._send_all(batch)
         finally:
@@ -79,11 +92,20 @@ class SaveBatcher:
         if result and result["problem"]["retry"] == "never":
             raise from_problem(result["problem"])
         try:
-            return self._db.call(method, path, query=query, headers={**headers, "Hawser-Attempt": "2"}, body=body, write=True)
+            return self._db.call(
+                method,
+                path,
+                query=query,
+                headers={**headers, "Hawser-Attempt": "2"},
+                body=body,
+                write=True,
+            )
         except HawserError as error:
             if error.retry == "never" or isinstance(error, OutcomeUnknown):
                 raise
-            raise OutcomeUnknown(f"{error.detail}; an earlier attempt may have been executed") from error
+            raise OutcomeUnknown(
+                f"{error.detail}; an earlier attempt may have been executed"
+            ) from error
 
     def _join(self, save: _Save, append: Mapping[str, str] | None) -> list[_Save]:
         """Return the saves that the caller must send, or an empty list after another thread has sent the caller's save."""

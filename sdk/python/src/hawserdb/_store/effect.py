@@ -14,7 +14,16 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from typing import Any, Literal, NoReturn, TypeVar
 
-from .._base.errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
+from .._base.errors import (
+    EffectFailed,
+    EffectResultGone,
+    EffectSkipped,
+    EffectUnknown,
+    HawserError,
+    Invalid,
+    NotDone,
+    TooLarge,
+)
 from .._base.signatures import signature_of
 from .._codec.convert import convert
 from .._tasks.waits import Wait
@@ -28,10 +37,14 @@ Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
 Policy = Literal["retry", "ask", "skip"]
 log = logging.getLogger("hawserdb")
 
-RECORD_TIME = 300.0  # seconds for which recording an outcome is retried while the cluster is unavailable
+RECORD_TIME = (
+    300.0  # seconds for which recording an outcome is retried while the cluster is unavailable
+)
 MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
 MOST_RESULT = MAX_RESULT  # deprecated alias
-NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
+NOT_KEPT = (
+    b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
+)
 
 
 class NotCalled(Exception):
@@ -39,7 +52,11 @@ class NotCalled(Exception):
 
 
 def bind(
-    name: str, call: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], key_as: str | None
+    name: str,
+    call: Callable[..., Any],
+    args: Sequence[Any],
+    kwargs: Mapping[str, Any],
+    key_as: str | None,
 ) -> Callable[..., Any]:
     """Return the function of an effect with its keyword arguments.
 
@@ -52,18 +69,30 @@ def bind(
     if not kwargs:
         return call
     if key_as in kwargs:
-        raise TypeError(f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument")
+        raise TypeError(
+            f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument"
+        )
     try:
-        signature_of(call, follow_wrapped=False).bind(*args, **kwargs, **({key_as: ""} if key_as else {}))
+        signature_of(call, follow_wrapped=False).bind(
+            *args, **kwargs, **({key_as: ""} if key_as else {})
+        )
     except ValueError:  # a built-in function without a signature
         pass
     except TypeError as error:
-        raise TypeError(f"the function of effect {name!r} does not accept its arguments: {error}") from None
+        raise TypeError(
+            f"the function of effect {name!r} does not accept its arguments: {error}"
+        ) from None
     return functools.partial(call, **kwargs)
 
 
 async def run_once(
-    agent: Handle, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
+    agent: Handle,
+    name: str,
+    call: Callable[..., Any],
+    args: Sequence[Any],
+    on_unknown: Policy | None,
+    key_as: str | None,
+    as_: Any,
 ) -> Any:
     """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
     if inspect.iscoroutinefunction(call):
@@ -76,20 +105,32 @@ async def run_once(
     try:
         return result if as_ is None else convert(result, as_)
     except Invalid as error:
-        raise Invalid(f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: {error}") from error
+        raise Invalid(
+            f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: {error}"
+        ) from error
 
 
 class _Effect:
     """One attempt at an effect."""
 
-    def __init__(self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
+    def __init__(
+        self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any
+    ) -> None:
         # Typed values are slow to import, so only a program with effects loads them. An import error must precede the call.
         from .._codec.result import encode_as, read
 
         self._decode, self._encode_as = read, encode_as
-        self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
+        self._agent, self._name, self._policy, self._receipt, self._as = (
+            agent,
+            name,
+            policy,
+            receipt,
+            as_,
+        )
         self._what = f"effect {name!r} of {agent.name!r}"
-        self._fence = agent._fence()  # the outcome is recorded with this fence, even if the claim has ended by then
+        self._fence = (
+            agent._fence()
+        )  # the outcome is recorded with this fence, even if the claim has ended by then
 
     async def run(self, call: Callable[[str], Any]) -> Any:
         receipt = self._receipt
@@ -116,7 +157,10 @@ class _Effect:
             raise
         if inspect.isawaitable(result):
             self._refuse(result)
-        receipt.stage, receipt.data = Stage.NOT_RECORDED, self._encode_as(result, self._as, MAX_RESULT)
+        receipt.stage, receipt.data = (
+            Stage.NOT_RECORDED,
+            self._encode_as(result, self._as, MAX_RESULT),
+        )
         receipt.value = result if receipt.data is None else None
         await self._record()
         stream.commit()
@@ -140,13 +184,27 @@ class _Effect:
             except HawserError as error:
                 if error.code not in ("request_mismatch", "not_found", "invalid"):
                     raise
-                receipt.stage = Stage.NOTHING  # the journal has a different outcome, or will never accept this one
-        if receipt.stage != Stage.NOT_CALLED:  # otherwise keep the nonce, by which the journal recognizes the earlier attempt
+                receipt.stage = (
+                    Stage.NOTHING
+                )  # the journal has a different outcome, or will never accept this one
+        if (
+            receipt.stage != Stage.NOT_CALLED
+        ):  # otherwise keep the nonce, by which the journal recognizes the earlier attempt
             receipt.nonce = secrets.token_hex(16)
         receipt.stage = receipt.stage or Stage.NOT_CALLED
-        entry = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
+        entry = self._call(
+            "POST",
+            {"policy": self._policy},
+            {"Hawser-Instance": self._agent._db.instance},
+            write=True,
+        )
         if entry["run"]:
-            receipt.stage, receipt.failed, receipt.data, receipt.value = Stage.NOT_CALLED, "", None, None
+            receipt.stage, receipt.failed, receipt.data, receipt.value = (
+                Stage.NOT_CALLED,
+                "",
+                None,
+                None,
+            )
         elif receipt.stage == Stage.NOT_CALLED:
             receipt.stage = Stage.NOTHING
         return entry
@@ -161,7 +219,9 @@ class _Effect:
                 )
             return self._decode(data, strict=self._as is None)
         if entry["state"] == "failed":
-            raise EffectFailed(f"{self._what} is recorded as failed and will not run again: {entry['reason']}")
+            raise EffectFailed(
+                f"{self._what} is recorded as failed and will not run again: {entry['reason']}"
+            )
         detail = f"{self._what} began at {entry['begun_at']}, and its outcome is unknown"
         if self._policy == "skip":
             raise EffectSkipped(detail)
@@ -172,7 +232,9 @@ class _Effect:
     def _result(self) -> Any:
         """Return the result of this process's call in the form in which other processes read it."""
         receipt = self._receipt
-        if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a retried step would find the iterator exhausted
+        if isinstance(
+            receipt.value, (Iterator, AsyncIterator)
+        ):  # a retried step would find the iterator exhausted
             receipt.stage = Stage.NOTHING
         return receipt.value if receipt.data is None else self._decode(receipt.data)
 
@@ -183,7 +245,9 @@ class _Effect:
             try:
                 return self._finish()
             except HawserError as error:
-                if (error.retry == "never" and error.code not in ("deadline", "canceled")) or time.monotonic() >= end:
+                if (
+                    error.retry == "never" and error.code not in ("deadline", "canceled")
+                ) or time.monotonic() >= end:
                     raise
                 log.warning("the outcome of %s is not recorded yet: %s", self._what, error)
             await Wait(0.1)
@@ -193,20 +257,35 @@ class _Effect:
         receipt = self._receipt
         if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
             with contextlib.suppress(TooLarge):  # nodes that are not upgraded have a lower limit
-                self._call("PUT", {"failed": receipt.failed} if receipt.failed else {}, {}, body=receipt.data or b"")
+                self._call(
+                    "PUT",
+                    {"failed": receipt.failed} if receipt.failed else {},
+                    {},
+                    body=receipt.data or b"",
+                )
                 receipt.stage = Stage.NOTHING
                 return
         self._call("PUT", {}, {}, body=NOT_KEPT)
         receipt.stage = Stage.NOT_KEPT
-        why = "is not JSON serializable" if receipt.data is None else f"is too large ({len(receipt.data)} bytes)"
+        why = (
+            "is not JSON serializable"
+            if receipt.data is None
+            else f"is too large ({len(receipt.data)} bytes)"
+        )
         log.warning(
-            "the result of %s %s: the effect is recorded without a result, so other processes cannot read it", self._what, why
+            "the result of %s %s: the effect is recorded without a result, so other processes cannot read it",
+            self._what,
+            why,
         )
 
-    def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **kwargs: Any) -> Any:
+    def _call(
+        self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **kwargs: Any
+    ) -> Any:
         headers = {"Idempotency-Key": self._receipt.nonce, **self._fence, **headers}
         path = "effects/" + self._agent.name
-        return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **kwargs).json()
+        return self._agent._db.call(
+            method, path, query={"id": self._name, **query}, headers=headers, **kwargs
+        ).json()
 
 
 def resolution_of(state: str, result: Any) -> dict[str, str]:
@@ -218,7 +297,9 @@ def resolution_of(state: str, result: Any) -> dict[str, str]:
     from .._codec.result import encode  # see _Effect
 
     if (data := encode(result)) is None:
-        raise Invalid(f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value")
+        raise Invalid(
+            f"cannot store a result of type {type(result).__name__}; pass a JSON serializable value"
+        )
     return {"result": data.decode()}
 
 

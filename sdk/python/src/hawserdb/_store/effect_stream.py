@@ -12,7 +12,9 @@ from typing import Any
 from .._tasks.waits import resolve
 from .stream_writer import Halves, Output, encode_chunk
 
-current_effect: contextvars.ContextVar[EffectStream | None] = contextvars.ContextVar("hawserdb effect", default=None)
+current_effect: contextvars.ContextVar[EffectStream | None] = contextvars.ContextVar(
+    "hawserdb effect", default=None
+)
 
 
 class EffectStream:

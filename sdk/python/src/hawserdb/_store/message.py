@@ -109,7 +109,9 @@ class Sender:
         self._pid, self._lock = os.getpid(), threading.Lock()
         self._session, self._sequence = secrets.token_hex(16), 0
 
-    def send(self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False) -> int:
+    def send(
+        self, agent: str, payload: Any, labels: Mapping[str, str] | None, create: bool = False
+    ) -> int:
         """Send a message, and return its number in the inbox."""
         data, _ = _state.encode(payload)
         headers = {"Hawser-Instance": self._db.instance, **header_of(labels)}
@@ -127,11 +129,21 @@ class Sender:
 
     def _next(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
         """Send a message with the session's next sequence number. A rejected message does not use up a number."""
-        query = {"session": self._session, "sequence": self._sequence + 1, **({"create": "true"} if create else {})}
+        query = {
+            "session": self._session,
+            "sequence": self._sequence + 1,
+            **({"create": "true"} if create else {}),
+        }
         try:
-            answer = self._db.call("POST", "messages/" + agent, query=query, headers=headers, body=data, write=True)
+            answer = self._db.call(
+                "POST", "messages/" + agent, query=query, headers=headers, body=data, write=True
+            )
         except BaseException as error:
-            if not isinstance(error, HawserError) or error.code in IN_DOUBT or error.reason_code == GAP:
+            if (
+                not isinstance(error, HawserError)
+                or error.code in IN_DOUBT
+                or error.reason_code == GAP
+            ):
                 self._session, self._sequence = secrets.token_hex(16), 0
             if isinstance(error, NotFound):
                 error.agent = agent

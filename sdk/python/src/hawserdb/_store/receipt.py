@@ -17,7 +17,9 @@ from typing import Any
 
 from .._tasks.scheduler import blocking
 
-GRACE_PERIOD = 30.0  # seconds that an effect's function gets to finish while another call waits for it
+GRACE_PERIOD = (
+    30.0  # seconds that an effect's function gets to finish while another call waits for it
+)
 MAX_RECEIPTS, MAX_BYTES = 10_000, 64 << 20
 VALUE_BYTES = 1 << 20  # assumed size of a result without a JSON form, whose real size is unknown
 
@@ -64,7 +66,12 @@ class Receipts:
             if key in self._running:
                 with blocking():  # the concurrent call may need a thread of the same pool
                     self._changed.wait_for(lambda: key not in self._running, GRACE_PERIOD)
-                    self._changed.wait_for(lambda: key not in self._running or self._running[key].stage != Stage.NOT_RECORDED)
+                    self._changed.wait_for(
+                        lambda: (
+                            key not in self._running
+                            or self._running[key].stage != Stage.NOT_RECORDED
+                        )
+                    )
             receipt = self._running[key] = self._take(key) or Receipt()
         try:
             yield receipt

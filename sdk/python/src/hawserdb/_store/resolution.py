@@ -27,7 +27,11 @@ class ResolutionWait:
 
     def __init__(self, own: Owned, unknown: EffectUnknown) -> None:
         self._own, self._effect = own, unknown._effect
-        self.reason = f'the resolution of effect "{self._effect[2]}"' if self._effect else "the resolution of an effect"
+        self.reason = (
+            f'the resolution of effect "{self._effect[2]}"'
+            if self._effect
+            else "the resolution of an effect"
+        )
         """The reason for the wait, for the agent's health report."""
         self._began_here = False
 
@@ -37,7 +41,12 @@ class ResolutionWait:
             return False
         own, (namespace, agent, name) = self._own, self._effect
         try:
-            answer = own._db.call("GET", "effects/" + agent, query={"namespace": namespace, "id": name}, timeout=own.hold.ttl)
+            answer = own._db.call(
+                "GET",
+                "effects/" + agent,
+                query={"namespace": namespace, "id": name},
+                timeout=own.hold.ttl,
+            )
         except HawserError as error:
             return error.retry != "never"
         [effect] = answer.json()["effects"]

@@ -23,7 +23,9 @@ from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
 
 MAX_LOADED = 1000  # states per response
-HASHERS = 4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
+HASHERS = (
+    4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
+)
 LARGE = 256 << 10
 
 
@@ -80,7 +82,9 @@ def save_all(db: Connection, savings: Sequence[Saving]) -> list[Version]:
     return versions
 
 
-def load_all(db: Connection, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
+def load_all(
+    db: Connection, wanted: Sequence[tuple[str, int]], wait: float = 0
+) -> Iterator[tuple[str, int, bytes]]:
     """Yield the agent, version and state of each requested version, in order. Missing versions are omitted.
 
     Request the versions of one agent consecutively, oldest first: the node then computes and sends only deltas.
@@ -90,8 +94,12 @@ def load_all(db: Connection, wanted: Sequence[tuple[str, int]], wait: float = 0)
         yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
 
 
-def _load_some(db: Connection, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
-    body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
+def _load_some(
+    db: Connection, wanted: Sequence[tuple[str, int]], wait: float
+) -> Iterator[tuple[str, int, bytes]]:
+    body = json.dumps(
+        {"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}
+    ).encode()
     response = db.call("POST", "states", body=body, wait=wait).body
     for done, (head, state, digest) in enumerate(_hashed(_parts(response, len(wanted)))):
         if "problem" in head:
@@ -100,14 +108,20 @@ def _load_some(db: Connection, wanted: Sequence[tuple[str, int]], wait: float) -
                 continue
             if error.retry == "never" or not done:
                 raise error
-            yield from _load_some(db, wanted[done:], wait)  # a new request backs off and tries other nodes if it is refused
+            yield from _load_some(
+                db, wanted[done:], wait
+            )  # a new request backs off and tries other nodes if it is refused
             return
         if digest == head["sha256"]:
             yield head["agent"], head["version"], state
-        elif "delta" in head:  # the node does not verify deltas; for a whole state it looks for an intact copy
+        elif (
+            "delta" in head
+        ):  # the node does not verify deltas; for a whole state it looks for an intact copy
             yield from _load_some(db, [(head["agent"], head["version"])], wait)
         else:
-            raise Corrupt(f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum")
+            raise Corrupt(
+                f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum"
+            )
 
 
 def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
@@ -125,7 +139,16 @@ def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
             continue
         at = begin + (head.get("delta") or head["size"])
         if not begin or at > len(body):
-            yield {"problem": {"code": "unavailable", "retry": "backoff", "detail": "the response ended before all states"}}, b""
+            yield (
+                {
+                    "problem": {
+                        "code": "unavailable",
+                        "retry": "backoff",
+                        "detail": "the response ended before all states",
+                    }
+                },
+                b"",
+            )
             return
         state = _delta.apply(state, body[begin:at]) if "delta" in head else body[begin:at]
         yield head, state
@@ -140,4 +163,7 @@ def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, st
                 digests = list(pool.map(hashlib.sha256, states))
         else:
             digests = list(map(hashlib.sha256, states))
-        yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(batch, digests, strict=True))
+        yield from (
+            (head, state, digest.hexdigest())
+            for (head, state), digest in zip(batch, digests, strict=True)
+        )

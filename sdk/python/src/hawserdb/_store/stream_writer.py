@@ -43,7 +43,9 @@ def encode_chunk(value: Any) -> bytes:
     if content_type != _state.JSON:
         raise Invalid("cannot stream bytes: decode them, or encode them as a base64 string")
     if len(data) > MAX_VALUE:
-        raise TooLarge(f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; stream it in parts")
+        raise TooLarge(
+            f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; stream it in parts"
+        )
     return data
 
 
@@ -80,7 +82,9 @@ def _step_name(key: str) -> str:
     name = key.encode(errors="backslashreplace")
     if len(name) <= MAX_STEP:
         return name.decode()
-    return f"{name[: MAX_STEP - 33].decode(errors='ignore')}-{hashlib.sha256(name).hexdigest()[:32]}"
+    return (
+        f"{name[: MAX_STEP - 33].decode(errors='ignore')}-{hashlib.sha256(name).hexdigest()[:32]}"
+    )
 
 
 class Output:
@@ -89,7 +93,9 @@ class Output:
     With ``drops_if_full``, a full stream is no error: readers get a reset, and the attempt continues without its chunks.
     """
 
-    def __init__(self, writer: StreamWriter, step: str = "", *, drops_if_full: bool = False) -> None:
+    def __init__(
+        self, writer: StreamWriter, step: str = "", *, drops_if_full: bool = False
+    ) -> None:
         self.writer, self.step, self.attempt = writer, _step_name(step), secrets.token_hex(8)
         self.error: Exception | None = None
         """The reason why some chunks were not stored."""
@@ -138,7 +144,9 @@ class StreamWriter:
         self._lock = threading.Lock()  # guards the fields below
         self._items: collections.deque[_Item] = collections.deque()
         self._unsent = 0  # bytes
-        self._queued = self._done = 0  # the numbers of items that were queued, and that were sent or have failed
+        self._queued = self._done = (
+            0  # the numbers of items that were queued, and that were sent or have failed
+        )
         self._urgent = 0  # the items up to this number are sent without a pause
         self._is_sending = False
         self._next_request = 0.0  # when the node's pause ends
@@ -186,7 +194,9 @@ class StreamWriter:
 
     async def _send_all(self) -> None:
         while True:
-            await self._changed.wait_for(lambda: self._urgent > self._done, self._next_request - now())
+            await self._changed.wait_for(
+                lambda: self._urgent > self._done, self._next_request - now()
+            )
             batch = self._take()
             try:
                 await self._send_or_drop([item for item in batch if not _is_discarded(item)])
@@ -208,7 +218,11 @@ class StreamWriter:
         try:
             await self._send(batch)
         except HawserError as error:
-            dropped = {item.output: None for item in batch if item.kind == VALUES and item.output.drops_if_full}
+            dropped = {
+                item.output: None
+                for item in batch
+                if item.kind == VALUES and item.output.drops_if_full
+            }
             if error.code != "storage_full" or not dropped:
                 raise
             log.warning("a step continues without streaming: %s", error)
@@ -236,7 +250,11 @@ class StreamWriter:
         if not batch:
             return
         self._sequence += 1
-        fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (self._id.encode(), self._sequence, b",".join(_entries(batch)))
+        fields = b'"writer":"%b","sequence":%d,"entries":[%b]' % (
+            self._id.encode(),
+            self._sequence,
+            b",".join(_entries(batch)),
+        )
         end, has_warned = now() + self._linger, False
         while True:
             agent, sent_at = self._agent(), now()
@@ -244,15 +262,25 @@ class StreamWriter:
             body = b'{%b,"ttl_ms":%d}' % (fields, ttl) if ttl else b"{%b}" % fields
             headers = {"Content-Type": _state.JSON, **agent._fence()}
             try:
-                answer = await agent._db._request("POST", "streams/" + agent.name, headers=headers, body=body)
+                answer = await agent._db._request(
+                    "POST", "streams/" + agent.name, headers=headers, body=body
+                )
             except HawserError as error:
-                if (isinstance(error, Fenced) or error.code == "wrong_generation") and (hold := getattr(agent, "hold", None)):
-                    hold._lose(error.detail)  # the next attempt raises OwnershipLost, unless the agent is claimed again
+                if (isinstance(error, Fenced) or error.code == "wrong_generation") and (
+                    hold := getattr(agent, "hold", None)
+                ):
+                    hold._lose(
+                        error.detail
+                    )  # the next attempt raises OwnershipLost, unless the agent is claimed again
                 elif error.retry == "never" or error.code == "unimplemented" or now() >= end:
                     raise
                 elif not has_warned:
                     has_warned = True
-                    log.warning("agent %r cannot append to its output stream, and will retry: %s", agent.name, error)
+                    log.warning(
+                        "agent %r cannot append to its output stream, and will retry: %s",
+                        agent.name,
+                        error,
+                    )
                 await Wait(RETRY_DELAY)
             else:
                 self._next_request = sent_at + answer.json().get("pause_ms", 0) / 1000
@@ -273,7 +301,9 @@ def _entries(batch: list[_Item]) -> list[bytes]:
         step = b'"step":%b,' % json.dumps(output.step).encode() if output.step else b""
         if kind == VALUES:
             values = b",".join(item.data for item in items)
-            entries.append(b'{%b"attempt":"%b","values":[%b]}' % (step, output.attempt.encode(), values))
+            entries.append(
+                b'{%b"attempt":"%b","values":[%b]}' % (step, output.attempt.encode(), values)
+            )
         else:
             entries.append(b'{%b"%b":true}' % (step, kind.encode()))
     return entries

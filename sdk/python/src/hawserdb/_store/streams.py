@@ -24,7 +24,9 @@ from .handle import Handle
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-READ_TIMEOUT = 45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
+READ_TIMEOUT = (
+    45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
+)
 RECONNECT_DELAY = 0.1  # seconds
 URL_TTL = 3600.0  # seconds
 MAX_URL_DAYS, MAX_STREAM_DAYS = 7, 30
@@ -65,7 +67,9 @@ class StreamURL:
 
 def ttl_millis(ttl: float | datetime.timedelta, what: str, max_days: int) -> int:
     """Return a lifetime in milliseconds, or raise Invalid if it is out of range."""
-    seconds = finite_seconds(ttl.total_seconds() if isinstance(ttl, datetime.timedelta) else ttl, f"seconds for {what}")
+    seconds = finite_seconds(
+        ttl.total_seconds() if isinstance(ttl, datetime.timedelta) else ttl, f"seconds for {what}"
+    )
     if not 1 <= seconds <= max_days * 86400:
         raise Invalid(f"{what} must be between 1 second and {max_days} days, not {ttl!r}")
     return int(1000 * seconds)
@@ -135,14 +139,20 @@ class StreamReader:
             query = {"after": self._after} if self._after else {}
             try:
                 answer = await self._agent._db._request(
-                    "GET", "streams/" + self._agent.name, query=query, stream=READ_TIMEOUT, interrupt=self._interrupt
+                    "GET",
+                    "streams/" + self._agent.name,
+                    query=query,
+                    stream=READ_TIMEOUT,
+                    interrupt=self._interrupt,
                 )
             except HawserError:
                 if self._closed:
                     return
                 raise
             self._stream = answer.stream
-            if self._closed or not answer.stream:  # the status 204 means that the position is the end
+            if (
+                self._closed or not answer.stream
+            ):  # the status 204 means that the position is the end
                 self.close()
             while self._stream and self._after == NOW:
                 await self._read()
@@ -156,11 +166,15 @@ class StreamReader:
                     return
         except HawserError as error:
             self._disconnect()
-            if error.retry == "never" and not self._events:  # otherwise the next connection reports the error again
+            if (
+                error.retry == "never" and not self._events
+            ):  # otherwise the next connection reports the error again
                 raise
         except (OSError, http.client.HTTPException, ValueError):
             self._disconnect()
-        except BaseException:  # a part of an event is lost, so the reader must resume from its position
+        except (
+            BaseException
+        ):  # a part of an event is lost, so the reader must resume from its position
             self._disconnect()
             raise
         if not self._closed:
@@ -178,7 +192,9 @@ class StreamReader:
             raise from_problem(data)
         self._after = fields.get("id", self._after)
         if data:
-            known = {name: data[name] for name in ("step", "value", "version", "reason") if name in data}
+            known = {
+                name: data[name] for name in ("step", "value", "version", "reason") if name in data
+            }
             self._events.append(StreamEvent(data["type"], self._after, **known))
             if data["type"] == "end":
                 self.close()

@@ -64,6 +64,10 @@ class Transaction(MutableMapping[str, Any]):
 
     def _commit(self) -> None:
         """Save all accessed states atomically, unless another writer has changed one of the agents since it was loaded."""
-        states = {agent: self._states[name] for name, agent in self._agents.items() if self._states[name] is not None}
+        states = {
+            agent: self._states[name]
+            for name, agent in self._agents.items()
+            if self._states[name] is not None
+        }
         if states:
             self._db.save_all(states)

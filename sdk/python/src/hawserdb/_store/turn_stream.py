@@ -27,8 +27,12 @@ class TurnStream:
         self._output: Output | None = None  # the chunks since the last save
         self._effects: list[Output] = []
         self._halves = Halves()
-        self._outer_effect = current_effect.get()  # an effect that runs this whole agent; the turn's chunks do not belong to it
-        self._deferred: list[bytes] | None = None  # the values that were streamed during the save in flight
+        self._outer_effect = (
+            current_effect.get()
+        )  # an effect that runs this whole agent; the turn's chunks do not belong to it
+        self._deferred: list[bytes] | None = (
+            None  # the values that were streamed during the save in flight
+        )
         self._is_closed = False
         self.drops_if_full = False
         """Whether the turn continues without its chunks if the stream is full."""
@@ -52,7 +56,9 @@ class TurnStream:
                 if not effect.output:
                     effect.output = Output(writer, effect.name, drops_if_full=self.drops_if_full)
                     self._effects.append(effect.output)
-                effect.output.add(data)  # raises no error, which would leave the effect's outcome unknown
+                effect.output.add(
+                    data
+                )  # raises no error, which would leave the effect's outcome unknown
             elif self._deferred is not None:
                 self._deferred.append(data)
             else:
@@ -87,7 +93,9 @@ class TurnStream:
 
     def labels(self) -> dict[str, str]:
         """Return the labels with which a save commits the turn."""
-        return {STREAMED: self._output.attempt} if self._output and not self._output.is_dropped else {}
+        return (
+            {STREAMED: self._output.attempt} if self._output and not self._output.is_dropped else {}
+        )
 
     def saved(self) -> None:
         """Begin a new attempt, because a save has committed the earlier chunks."""
@@ -96,7 +104,11 @@ class TurnStream:
     def close(self) -> None:
         """End the turn's text, and drop later values, which come from work that the step has left running."""
         with _creating:
-            if not self._is_closed and (rest := self._halves.end()) and (writer := self._own._writer):
+            if (
+                not self._is_closed
+                and (rest := self._halves.end())
+                and (writer := self._own._writer)
+            ):
                 self._output = self._output or Output(writer, drops_if_full=self.drops_if_full)
                 self._output.add(encode_chunk(rest))
             self._is_closed = True

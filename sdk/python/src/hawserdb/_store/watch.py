@@ -24,7 +24,9 @@ from .._transport.stream import Stream
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-READ_TIMEOUT = 15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
+READ_TIMEOUT = (
+    15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
+)
 RECONNECT_DELAY = 0.05  # seconds before a reconnect
 
 
@@ -101,7 +103,12 @@ class Watch:
             headers = {"Last-Event-ID": self._after} if self._after else {}
             try:
                 answer = await self._db._request(
-                    "GET", "events", query=self._query, headers=headers, stream=READ_TIMEOUT, interrupt=self._interrupt
+                    "GET",
+                    "events",
+                    query=self._query,
+                    headers=headers,
+                    stream=READ_TIMEOUT,
+                    interrupt=self._interrupt,
                 )
             except HawserError:
                 if self._closed:
@@ -127,7 +134,9 @@ class Watch:
                 raise
         except (OSError, http.client.HTTPException, ValueError):
             pass
-        except BaseException:  # the events that were read are lost, so the watch must resume from its cursor
+        except (
+            BaseException
+        ):  # the events that were read are lost, so the watch must resume from its cursor
             self._disconnect()
             raise
         else:

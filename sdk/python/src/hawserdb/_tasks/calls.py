@@ -32,12 +32,23 @@ Future = concurrent.futures.Future[Any] | asyncio.Future[Any]
 Work = Generator[tuple[Collection[Future], float], None, T]
 """A generator that yields futures and a timeout. It is resumed when a future is done or the timeout expires."""
 
-FAILURES, OPEN_FOR = 5, 3.0  # consecutive failures that open the breaker, and the seconds for which it stays open
+FAILURES, OPEN_FOR = (
+    5,
+    3.0,
+)  # consecutive failures that open the breaker, and the seconds for which it stays open
 MAX_BACKOFF_FACTOR = 3  # the backoff grows to this multiple of the first pause
 MAX_RETRY_AFTER = 60.0  # longest Retry-After that is honored, in seconds
 MAX_ABANDONED = 256  # threads of abandoned attempts that have not returned
 POLL_INTERVAL = 0.02  # seconds between two checks for a free slot
-BUGS = (TypeError, NameError, AttributeError, ImportError, AssertionError, NotImplementedError, RecursionError)
+BUGS = (
+    TypeError,
+    NameError,
+    AttributeError,
+    ImportError,
+    AssertionError,
+    NotImplementedError,
+    RecursionError,
+)
 
 
 class CallPolicy:
@@ -82,14 +93,24 @@ class CallPolicy:
     ) -> None:
         if not isinstance(target, str):
             raise TypeError('a call policy requires a target name: write @CallPolicy("model")')
-        limits = {"attempts": attempts, "timeout": timeout, "concurrent": concurrent, "per_second": per_second}
+        limits = {
+            "attempts": attempts,
+            "timeout": timeout,
+            "concurrent": concurrent,
+            "per_second": per_second,
+        }
         for name, limit in limits.items():
             if limit is not None and not limit > 0:
                 raise Invalid(f"{name} must be greater than 0, not {limit!r}")
         if not 0 <= pause < math.inf:
             raise Invalid(f"pause must be a non-negative number of seconds, not {pause!r}")
         self.target = target
-        self._idempotent, self._attempts, self._pause, self._timeout = idempotent, attempts, pause, timeout or math.inf
+        self._idempotent, self._attempts, self._pause, self._timeout = (
+            idempotent,
+            attempts,
+            pause,
+            timeout or math.inf,
+        )
         self._concurrent, self._interval = concurrent, 1 / (per_second or math.inf)
         self._lock = threading.Lock()  # guards the fields below
         self._running = self._failures = 0
@@ -100,15 +121,32 @@ class CallPolicy:
     def __call__(self, function: F) -> F:
         """Return the function under this policy. All functions of one policy share its breaker and its limits."""
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError("a call policy cannot retry a generator; read the whole stream inside the function")
+            raise TypeError(
+                "a call policy cannot retry a generator; read the whole stream inside the function"
+            )
 
         async def awaited(*args: Any, **kwargs: Any) -> Any:
-            return await on_loop(self._work(lambda end: self._once(as_task(functools.partial(function, *args, **kwargs)), end)))
+            return await on_loop(
+                self._work(
+                    lambda end: self._once(
+                        as_task(functools.partial(function, *args, **kwargs)), end
+                    )
+                )
+            )
 
         def plain(*args: Any, **kwargs: Any) -> Any:
-            return on_thread(self._work(lambda end: self._once(self._start(functools.partial(function, *args, **kwargs)), end)))
+            return on_thread(
+                self._work(
+                    lambda end: self._once(
+                        self._start(functools.partial(function, *args, **kwargs)), end
+                    )
+                )
+            )
 
-        return cast("F", functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain))
+        return cast(
+            "F",
+            functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain),
+        )
 
     def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
         """Make a call. If its attempts have a timeout, suspend hang detection for the calling step."""
@@ -138,11 +176,15 @@ class CallPolicy:
             yield from _sleep(max(backoff, min(retry_after(last), MAX_RETRY_AFTER)))
 
     def _may_repeat(self, error: BaseException) -> bool:
-        return self._idempotent or any(status_of(e) in NOT_EXECUTED or field(e, "transient") is True for e in causes(error))
+        return self._idempotent or any(
+            status_of(e) in NOT_EXECUTED or field(e, "transient") is True for e in causes(error)
+        )
 
     def _failure(self, attempts: int, last: Exception | None, why: str = "") -> CallFailed:
         reasons = [f"{type(last).__name__}: {last}" if last else "", why]
-        error = CallFailed(f"call to {self.target!r} (attempts: {attempts}): {'; '.join(filter(None, reasons))}")
+        error = CallFailed(
+            f"call to {self.target!r} (attempts: {attempts}): {'; '.join(filter(None, reasons))}"
+        )
         error.attempts = attempts
         return error
 
@@ -155,7 +197,11 @@ class CallPolicy:
                     raise self._failure(attempts, last, "the circuit breaker is open") from last
                 self._abandoned = {future for future in self._abandoned if not future.done()}
                 if len(self._abandoned) >= MAX_ABANDONED:
-                    raise self._failure(attempts, last, "too many calls are hanging; set a timeout inside the function") from last
+                    raise self._failure(
+                        attempts,
+                        last,
+                        "too many calls are hanging; set a timeout inside the function",
+                    ) from last
                 if self._running < self._concurrent and now >= self._next:
                     self._running, self._next = self._running + 1, now + self._interval
                     self._is_trying |= is_open
@@ -191,7 +237,9 @@ class CallPolicy:
 
     def _abandon(self, future: Future) -> None:
         """Cancel an unfinished attempt. A thread cannot be cancelled, so it is counted as abandoned."""
-        future.add_done_callback(lambda done: done.cancelled() or done.exception())  # the outcome is no longer needed
+        future.add_done_callback(
+            lambda done: done.cancelled() or done.exception()
+        )  # the outcome is no longer needed
         if not future.cancel() and not future.done():
             with self._lock:
                 self._abandoned.add(future)
@@ -210,7 +258,9 @@ def result_of(future: Future) -> Any:
     result = future.result()
     if inspect.isawaitable(result):
         getattr(result, "close", lambda: None)()
-        raise TypeError("the function returned an awaitable; define it with async def, and await the call inside it")
+        raise TypeError(
+            "the function returned an awaitable; define it with async def, and await the call inside it"
+        )
     if field(result, "raise_for_status") and field(result, "status_code") in BUSY:
         raise _BusyAnswer(result)
     return result
@@ -219,14 +269,20 @@ def result_of(future: Future) -> Any:
 def is_permanent(error: Exception) -> bool:
     """Report whether an error shows that the target is healthy and that a retry would fail too."""
     transient = verdict(error)
-    return isinstance(error, (NotDone, Done)) or transient is False or (transient is None and isinstance(error, BUGS))
+    return (
+        isinstance(error, (NotDone, Done))
+        or transient is False
+        or (transient is None and isinstance(error, BUGS))
+    )
 
 
 def _sleep(seconds: float) -> Work[None]:
     yield (), seconds
 
 
-def in_thread(function: Callable[..., Any], *args: Any, is_here: bool = False) -> concurrent.futures.Future[Any]:
+def in_thread(
+    function: Callable[..., Any], *args: Any, is_here: bool = False
+) -> concurrent.futures.Future[Any]:
     """Call a function on a daemon thread, or on the current thread if ``is_here`` is set."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
@@ -240,7 +296,9 @@ def in_thread(function: Callable[..., Any], *args: Any, is_here: bool = False) -
     if is_here:
         run()
     else:
-        threading.Thread(target=contextvars.copy_context().run, args=(run,), name="hawserdb call", daemon=True).start()
+        threading.Thread(
+            target=contextvars.copy_context().run, args=(run,), name="hawserdb call", daemon=True
+        ).start()
     return future
 
 
@@ -262,7 +320,9 @@ def on_thread(work: Work[T]) -> T:
             except StopIteration as end:
                 return cast("T", end.value)
             if futures:
-                concurrent.futures.wait(cast("Any", futures), min(seconds, 3600), concurrent.futures.FIRST_COMPLETED)
+                concurrent.futures.wait(
+                    cast("Any", futures), min(seconds, 3600), concurrent.futures.FIRST_COMPLETED
+                )
             else:
                 time.sleep(seconds)
 
@@ -277,6 +337,8 @@ async def on_loop(work: Work[T]) -> T:
                 return cast("T", end.value)
             if futures:
                 awaited = [asyncio.wrap_future(future) for future in futures]
-                await asyncio.wait(awaited, timeout=min(seconds, 3600), return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait(
+                    awaited, timeout=min(seconds, 3600), return_when=asyncio.FIRST_COMPLETED
+                )
             else:
                 await asyncio.sleep(seconds)

@@ -19,7 +19,9 @@ LONG_SILENCE = 600.0  # minimum limit in seconds while a takeover could do harm
 MAX_DOUBLINGS = 10
 WARMUP_STEPS = 3  # steps of a new owner that get the long limit
 
-current: contextvars.ContextVar[HangDetector | None] = contextvars.ContextVar("hawserdb pulse", default=None)
+current: contextvars.ContextVar[HangDetector | None] = contextvars.ContextVar(
+    "hawserdb pulse", default=None
+)
 
 
 class HangDetector:
@@ -38,8 +40,12 @@ class HangDetector:
         """Reports whether the claim is still held. A silence that ends after its loss does not raise the limit."""
         self._limit = limit
         self._longest = 0.0
-        self._longest_effect = 0.0  # a silence during an effect does not raise the limit outside of effects
-        self._was_in_effect = False  # whether an effect was in flight when the current silence began
+        self._longest_effect = (
+            0.0  # a silence during an effect does not raise the limit outside of effects
+        )
+        self._was_in_effect = (
+            False  # whether an effect was in flight when the current silence began
+        )
         self._long_limit = LONG_SILENCE
         self._warmup_steps = 1
         self._failed_claims = 0  # claims by this process since its last completed step
@@ -51,7 +57,9 @@ class HangDetector:
 
     def own(self, epoch: int, saved_under: int) -> None:
         """Start a claim. The long limit doubles for each claim that ended without a save, or here without a completed step."""
-        self._long_limit = LONG_SILENCE * 2 ** min(max(epoch - saved_under - 1, self._failed_claims), MAX_DOUBLINGS)
+        self._long_limit = LONG_SILENCE * 2 ** min(
+            max(epoch - saved_under - 1, self._failed_claims), MAX_DOUBLINGS
+        )
         self._failed_claims += 1
         self._warmup_steps = WARMUP_STEPS if epoch > 1 else 1
 
@@ -80,7 +88,9 @@ class HangDetector:
                 self._longest = max(self._longest, at - before[0])
         self._announced = announced or 0
         phase = None
-        while phase != (latest := self._phase()):  # another thread may begin or end an effect meanwhile
+        while phase != (
+            latest := self._phase()
+        ):  # another thread may begin or end an effect meanwhile
             phase = is_watched, self._was_in_effect = latest
             due = at + max(self._allowed(), self._announced) if is_watched else math.inf
             self.silence = (at, due) if due < math.inf else None
@@ -96,8 +106,15 @@ class HangDetector:
         if self._limit is not None:
             return self._limit
         if self._was_in_effect:
-            return max(self._long_limit, SILENCE_FACTOR * self._longest, SILENCE_FACTOR * self._longest_effect)
-        return max(self._long_limit if self._warmup_steps else self._min_limit, SILENCE_FACTOR * self._longest)
+            return max(
+                self._long_limit,
+                SILENCE_FACTOR * self._longest,
+                SILENCE_FACTOR * self._longest_effect,
+            )
+        return max(
+            self._long_limit if self._warmup_steps else self._min_limit,
+            SILENCE_FACTOR * self._longest,
+        )
 
     @property
     def has_effects(self) -> bool:

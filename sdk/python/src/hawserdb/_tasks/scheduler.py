@@ -36,7 +36,9 @@ class Pool:
 
     def __init__(self) -> None:
         self._jobs: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
-        self._lock = threading.Lock()  # guards the counters, which exclude the threads that are inside blocking()
+        self._lock = (
+            threading.Lock()
+        )  # guards the counters, which exclude the threads that are inside blocking()
         self._threads = self._unfinished = 0
 
     def submit(self, job: Callable[[], object]) -> None:
@@ -54,7 +56,9 @@ class Pool:
             self._threads += 1
         try:
             threading.Thread(target=self._work, name="hawserdb", daemon=True).start()
-        except RuntimeError:  # the process has reached its thread limit, so the existing threads must do the job
+        except (
+            RuntimeError
+        ):  # the process has reached its thread limit, so the existing threads must do the job
             with self._lock:
                 self._threads -= 1
                 if not self._threads and jobs > 0:
@@ -95,7 +99,9 @@ class Scheduler:
     def __init__(self) -> None:
         self.calls, self.tasks = Pool(), Pool()
         self._lock = threading.Lock()
-        self._loop: asyncio.AbstractEventLoop | None = None  # watches the sockets and timeouts of all waits
+        self._loop: asyncio.AbstractEventLoop | None = (
+            None  # watches the sockets and timeouts of all waits
+        )
 
     def after(self, wait: Wait, job: Callable[[], object]) -> None:
         """Run a job in the pool of tasks when a wait has ended."""
@@ -105,11 +111,15 @@ class Scheduler:
         with self._lock:
             if self._loop is None:
                 loop = asyncio.SelectorEventLoop()
-                threading.Thread(target=loop.run_forever, name="hawserdb waits", daemon=True).start()
+                threading.Thread(
+                    target=loop.run_forever, name="hawserdb waits", daemon=True
+                ).start()
                 self._loop = loop
         self._loop.call_soon_threadsafe(self._watch, self._loop, wait, job)
 
-    def _watch(self, loop: asyncio.AbstractEventLoop, wait: Wait, job: Callable[[], object]) -> None:
+    def _watch(
+        self, loop: asyncio.AbstractEventLoop, wait: Wait, job: Callable[[], object]
+    ) -> None:
         descriptor, thread = wait.sock.fileno() if wait.sock else -1, threading.get_ident()
         timer = loop.call_later(wait.timeout, wait.end) if wait.timeout < math.inf else None
         if descriptor >= 0:
@@ -143,7 +153,11 @@ class Task(Generic[T]):
     def __init__(self, coroutine: Coroutine[Any, Any, T]) -> None:
         self.outcome: concurrent.futures.Future[T] = concurrent.futures.Future()
         self.outcome.set_running_or_notify_cancel()
-        self._coroutine, self._context, self._scheduler = coroutine, contextvars.copy_context(), scheduler()
+        self._coroutine, self._context, self._scheduler = (
+            coroutine,
+            contextvars.copy_context(),
+            scheduler(),
+        )
         self._wait: Wait | None = None
         self._must_cancel = False
         self._scheduler.tasks.submit(self._resume)
@@ -176,7 +190,9 @@ class Task(Generic[T]):
                 return wait
 
 
-def spawn(coroutine: Coroutine[Any, Any, T], name: str, *, is_scheduled: bool) -> concurrent.futures.Future[T]:
+def spawn(
+    coroutine: Coroutine[Any, Any, T], name: str, *, is_scheduled: bool
+) -> concurrent.futures.Future[T]:
     """Start a coroutine in a copy of the caller's context: as a task if ``is_scheduled``, or else on a new thread."""
     if is_scheduled:
         return Task(coroutine).outcome
@@ -189,15 +205,21 @@ def spawn(coroutine: Coroutine[Any, Any, T], name: str, *, is_scheduled: bool) -
         except BaseException as error:
             outcome.set_exception(error)
 
-    threading.Thread(target=contextvars.copy_context().run, args=(run,), name=name, daemon=True).start()
+    threading.Thread(
+        target=contextvars.copy_context().run, args=(run,), name=name, daemon=True
+    ).start()
     return outcome
 
 
-def spawn_background(coroutine: Coroutine[Any, Any, object], name: str, *, is_scheduled: bool) -> None:
+def spawn_background(
+    coroutine: Coroutine[Any, Any, object], name: str, *, is_scheduled: bool
+) -> None:
     """Do what :func:`spawn` does in an empty context, and log an error of the coroutine."""
 
     def log_error(outcome: concurrent.futures.Future[object]) -> None:
         if error := outcome.exception():
             logging.getLogger("hawserdb").error("%s has failed", name, exc_info=error)
 
-    contextvars.Context().run(lambda: spawn(coroutine, name, is_scheduled=is_scheduled)).add_done_callback(log_error)
+    contextvars.Context().run(
+        lambda: spawn(coroutine, name, is_scheduled=is_scheduled)
+    ).add_done_callback(log_error)

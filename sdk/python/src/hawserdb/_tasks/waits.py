@@ -138,7 +138,10 @@ def block(coroutine: Coroutine[Any, Any, T]) -> T:
         except StopIteration as end:
             return end.value  # type: ignore[no-any-return]
         except RuntimeError as error:
-            if not (isinstance(error.__cause__, StopIteration) and str(error) == "coroutine raised StopIteration"):
+            if not (
+                isinstance(error.__cause__, StopIteration)
+                and str(error) == "coroutine raised StopIteration"
+            ):
                 raise
             cause = error.__cause__
             break

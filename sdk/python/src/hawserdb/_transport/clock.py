@@ -17,7 +17,9 @@ from collections.abc import Callable
 from .._base.errors import HawserError
 from .._base.monotonic import now
 
-TEST_CLOCK = "test-clock"  # the response header of a node with a test clock: its time in ms since 1970
+TEST_CLOCK = (
+    "test-clock"  # the response header of a node with a test clock: its time in ms since 1970
+)
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
 READ_TIMEOUT = 5.0  # seconds for one read of a test clock
 POLL = 0.2  # seconds between two reads of a test clock during a wait
@@ -49,7 +51,9 @@ class ClusterClock:
         self.is_test = False
         """Whether the node that responded last has a test clock."""
         self._call = weakref.WeakMethod(call)  # a method of the transport, which owns the clock
-        self._estimate: tuple[float, float] | None = None  # the cluster's time minus now(), and when a report last raised it
+        self._estimate: tuple[float, float] | None = (
+            None  # the cluster's time minus now(), and when a report last raised it
+        )
         self._poll_at = -math.inf
         self._is_skewed = False
 
@@ -70,7 +74,9 @@ class ClusterClock:
             offset, raised_at = self._estimate or (time.time() - local, -math.inf)
             if offset < time_ms / 1000 - local:
                 offset, raised_at = time_ms / 1000 - local, local
-            elif raised_at <= since:  # otherwise this report may be from before a jump that another report has shown
+            elif (
+                raised_at <= since
+            ):  # otherwise this report may be from before a jump that another report has shown
                 offset = min(offset, time_ms / 1000 + RESOLUTION - since)
             self._estimate = offset, raised_at
             skew = offset + local - time.time()
@@ -98,8 +104,12 @@ class ClusterClock:
     def poll(self) -> None:
         """Read a test clock in the background, unless that was done just now. A wait calls it regularly to notice a jump."""
         if self.is_test and now() >= self._poll_at:
-            self._poll_at = now() + 2 * READ_TIMEOUT  # a time and not a flag, because the thread does not survive a fork
-            threading.Thread(target=self._poll, args=[now()], name="hawserdb clock", daemon=True).start()
+            self._poll_at = (
+                now() + 2 * READ_TIMEOUT
+            )  # a time and not a flag, because the thread does not survive a fork
+            threading.Thread(
+                target=self._poll, args=[now()], name="hawserdb clock", daemon=True
+            ).start()
 
     def _poll(self, began: float) -> None:
         self.read()

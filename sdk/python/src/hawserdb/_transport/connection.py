@@ -19,19 +19,27 @@ class Connection(Protocol):
     _transport: Transport
     _clock: ClusterClock
     _stream_ttl_ms: int
-    _given: dict[str | None, str | None]  # the fence that "hawser agent run" has passed to this process, by agent
+    _given: dict[
+        str | None, str | None
+    ]  # the fence that "hawser agent run" has passed to this process, by agent
 
     @property
     def instance(self) -> str:
         """The name that identifies this process to others."""
 
-    def call(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
+    def call(
+        self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
+    ) -> Answer:
         """Call a route of the HTTP API."""
 
-    async def _request(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any) -> Answer:
+    async def _request(
+        self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
+    ) -> Answer:
         """Call a route at which the node may hold the request."""
 
-    def _pages(self, path: str, key: str, query: Mapping[str, Any], limit: int | None) -> Iterator[Any]:
+    def _pages(
+        self, path: str, key: str, query: Mapping[str, Any], limit: int | None
+    ) -> Iterator[Any]:
         """Yield the items of a list."""
 
     def _name_of(self, agent: str) -> str:

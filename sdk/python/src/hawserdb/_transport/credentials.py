@@ -63,7 +63,9 @@ class Credentials:
         key: str | None = None,
     ) -> None:
         if bool(cert) != bool(key):
-            raise Invalid("a client certificate and its key must be set together; if one file contains both, set it for both")
+            raise Invalid(
+                "a client certificate and its key must be set together; if one file contains both, set it for both"
+            )
         self._token = parse_token(token or "", "the token argument or $HAWSER_TOKEN")
         self._token_file = None if self._token else token_file
         check_path(self._token_file, "token_file")
@@ -78,11 +80,24 @@ class Credentials:
     def settings(self) -> dict[str, str | None]:
         """Return the arguments that recreate these credentials in another process, whose working directory may differ."""
         if time.monotonic() - self._settings[0] >= RELOAD_INTERVAL:
-            files = {"token_file": self._token_file, "ca": self._ca, "cert": self._cert, "key": self._key}
+            files = {
+                "token_file": self._token_file,
+                "ca": self._ca,
+                "cert": self._cert,
+                "key": self._key,
+            }
             paths = {name: _shared_path(file) for name, file in files.items()}
-            token = None if paths["token_file"] else self.headers().get("Authorization", "").removeprefix("Bearer ")
+            token = (
+                None
+                if paths["token_file"]
+                else self.headers().get("Authorization", "").removeprefix("Bearer ")
+            )
             # A missing TLS file must cause an error in the other process, and not a fallback to the default certificates.
-            paths |= {name: os.devnull for name in ("ca", "cert", "key") if files[name] and not paths[name]}
+            paths |= {
+                name: os.devnull
+                for name in ("ca", "cert", "key")
+                if files[name] and not paths[name]
+            }
             self._settings = (time.monotonic(), {"token": token, **paths})
         return self._settings[1]
 
@@ -98,7 +113,9 @@ class Credentials:
                 data = file.read(MAX_TOKEN_FILE + 1)
             token = parse_token(decode(data), self._token_file)
             if not token or len(data) > MAX_TOKEN_FILE:
-                raise Invalid(f"{self._token_file} must contain exactly one token, but it is empty or larger than 16 KiB")
+                raise Invalid(
+                    f"{self._token_file} must contain exactly one token, but it is empty or larger than 16 KiB"
+                )
         return {"Authorization": f"Bearer {token}"} if token else {}
 
     def tls(self) -> ssl.SSLContext:
@@ -114,7 +131,9 @@ class Credentials:
         return context
 
     def _make_tls(self) -> ssl.SSLContext:
-        context = ssl.create_default_context(cafile=Path(self._ca).expanduser() if self._ca else None)
+        context = ssl.create_default_context(
+            cafile=Path(self._ca).expanduser() if self._ca else None
+        )
         if self._cert and self._key:
             context.load_cert_chain(Path(self._cert).expanduser(), Path(self._key).expanduser())
         return context
@@ -124,7 +143,11 @@ def _shared_path(file: str | None) -> str | None:
     """Return the path under which another process can open a file, or None if the file is missing or is a pipe."""
     with contextlib.suppress(OSError):
         if file and (path := Path(file).expanduser().absolute()).is_file():
-            return None if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/")) else str(path)
+            return (
+                None
+                if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/"))
+                else str(path)
+            )
     return None
 
 
@@ -144,7 +167,9 @@ def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | Non
     context = (file.get("contexts") or {}).get(name)
     if context is None:
         if name:
-            raise Invalid(f'context {name!r} does not exist in {path}; "hawser context list" shows the contexts')
+            raise Invalid(
+                f'context {name!r} does not exist in {path}; "hawser context list" shows the contexts'
+            )
         return variable
     if not context.get("url"):
         raise Invalid(f"context {name!r} has no HTTP addresses; add it again with --url")
@@ -159,14 +184,18 @@ def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | Non
 
 
 def _read() -> tuple[Path, dict[str, Any]]:
-    folder = os.environ.get("XDG_CONFIG_HOME") or (os.name == "nt" and os.environ.get("APPDATA")) or ""
+    folder = (
+        os.environ.get("XDG_CONFIG_HOME") or (os.name == "nt" and os.environ.get("APPDATA")) or ""
+    )
     home = os.environ.get("HOME")
     if not folder and not home:
         return Path(), {}
     path = (Path(folder) if folder else Path(home or "") / ".config") / "hawser" / "contexts.json"
     try:
         if os.name != "nt" and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-            raise Invalid(f"{path} is writable by other users, who could redirect you to another cluster; chmod 0600 it")
+            raise Invalid(
+                f"{path} is writable by other users, who could redirect you to another cluster; chmod 0600 it"
+            )
         data = path.read_bytes()
         text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
         file = json.loads(text, object_pairs_hook=_reject_duplicate_keys)
@@ -178,7 +207,9 @@ def _read() -> tuple[Path, dict[str, Any]]:
         problem = str(error)
     else:
         return path, file if isinstance(file, dict) else {}
-    raise Invalid(f"{path}: {problem}")  # without a cause, because decoding errors contain the whole file
+    raise Invalid(
+        f"{path}: {problem}"
+    )  # without a cause, because decoding errors contain the whole file
 
 
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

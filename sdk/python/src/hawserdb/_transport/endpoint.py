@@ -19,7 +19,9 @@ from .._tasks.waits import Wait, can_suspend
 from .credentials import Credentials
 
 DEFAULT_URL = "http://127.0.0.1:7480"
-IDLE_TIMEOUT = 30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
+IDLE_TIMEOUT = (
+    30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
+)
 MAX_IDLE = 128  # idle connections to one node, so that a burst of calls does not keep the process at its open-file limit
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
 
@@ -32,8 +34,15 @@ class Endpoint:
 
     def __init__(self, url: str, credentials: Credentials) -> None:
         parts = urlsplit(url if "//" in url else "http://" + url)
-        if parts.scheme not in ("http", "https") or not parts.hostname or parts.path.strip("/") or parts.query:
-            raise Invalid(f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder such as file:agents.hawser")
+        if (
+            parts.scheme not in ("http", "https")
+            or not parts.hostname
+            or parts.path.strip("/")
+            or parts.query
+        ):
+            raise Invalid(
+                f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder such as file:agents.hawser"
+            )
         self.url = f"{parts.scheme}://{parts.netloc}"
         self._tls = credentials if parts.scheme == "https" else None
         self._host = parts.hostname
@@ -44,7 +53,9 @@ class Endpoint:
         except UnicodeError:
             raise Invalid(f"{url!r} has an invalid international host name") from None
         name = f"[{name.partition('%')[0]}]" if ":" in name else name
-        self.authority = name if self._port == (443 if self._tls else 80) else f"{name}:{self._port}"
+        self.authority = (
+            name if self._port == (443 if self._tls else 80) else f"{name}:{self._port}"
+        )
         """The value of the Host header."""
         self.generation = 0
         """Increases with each call of :meth:`close`."""
@@ -72,12 +83,18 @@ class Endpoint:
 
     def _connect(self, timeout: float, guard: Guard | None) -> socket.socket:
         context = self._tls.tls() if self._tls else None
-        sock = self._dial(timeout, guard) if guard else socket.create_connection((self._host, self._port), timeout)
+        sock = (
+            self._dial(timeout, guard)
+            if guard
+            else socket.create_connection((self._host, self._port), timeout)
+        )
         try:
             with contextlib.suppress(OSError):
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if context:
-                sock = context.wrap_socket(sock, server_hostname=self._host, do_handshake_on_connect=False)
+                sock = context.wrap_socket(
+                    sock, server_hostname=self._host, do_handshake_on_connect=False
+                )
                 with (guard or contextlib.nullcontext)(sock):
                     sock.do_handshake()
         except BaseException:
@@ -88,7 +105,9 @@ class Endpoint:
     def _dial(self, timeout: float, guard: Guard) -> socket.socket:
         """Do what ``socket.create_connection`` does, under a guard."""
         error = OSError(f"{self._host} has no address")
-        for family, kind, protocol, _, address in socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM):
+        for family, kind, protocol, _, address in socket.getaddrinfo(
+            self._host, self._port, type=socket.SOCK_STREAM
+        ):
             try:
                 with contextlib.ExitStack() as on_error:
                     sock = on_error.enter_context(socket.socket(family, kind, protocol))
@@ -116,7 +135,9 @@ class Endpoint:
                 self._idle.popleft()[1].close()
         except IndexError:  # other threads have emptied the pool
             pass
-        if self._is_retired or generation != self.generation:  # another thread may have called close since the check above
+        if (
+            self._is_retired or generation != self.generation
+        ):  # another thread may have called close since the check above
             self._close_idle()
 
     def close(self) -> None:

@@ -20,7 +20,9 @@ from typing import Any
 
 from .._base.errors import HawserError, Invalid, Unavailable, from_problem
 
-FOLDER_URL = re.compile(r"""(?i)[\s\ufeff]*["']?file:(?!\d+/?(,|$))""")  # file:7480 is a port of a host named "file"
+FOLDER_URL = re.compile(
+    r"""(?i)[\s\ufeff]*["']?file:(?!\d+/?(,|$))"""
+)  # file:7480 is a port of a host named "file"
 HANDSHAKE_TIMEOUT = 10.0  # seconds
 ATTACH_TIMEOUT = 150.0  # seconds; the command has a shorter timeout of its own
 MAX_ATTACHES = 3  # attempts to reach a node that exits right after each attach
@@ -88,13 +90,22 @@ if sys.platform != "win32":
 class Folder:
     """One client's handle for a folder."""
 
-    def __init__(self, url: str, base: str | None = None, program: str | None = None, *, existing: bool = False) -> None:
+    def __init__(
+        self,
+        url: str,
+        base: str | None = None,
+        program: str | None = None,
+        *,
+        existing: bool = False,
+    ) -> None:
         if base is None:
             base = ""
             with contextlib.suppress(OSError):  # an absolute URL needs no working directory
                 base = str(Path.cwd())
         self.url, self._base, self._program = url, base, program
-        self._existing = existing  # a folder that disappears while it is in use is not created again
+        self._existing = (
+            existing  # a folder that disappears while it is in use is not created again
+        )
         self._node: Node | None = None
 
     def settings(self) -> dict[str, Any]:
@@ -123,7 +134,9 @@ class Folder:
 
     def _find_program(self) -> str:
         if not self._program:
-            from .._base.program import find_program  # its imports are slow, and most programs need no folder
+            from .._base.program import (
+                find_program,
+            )  # its imports are slow, and most programs need no folder
 
             try:
                 found = find_program()
@@ -137,11 +150,22 @@ class Folder:
             info = self._run_attach()
             with contextlib.suppress(OSError):
                 return Node(info)
-        raise Unavailable(f"the node of {self.url} exits right after it starts; see node.log in the folder")
+        raise Unavailable(
+            f"the node of {self.url} exits right after it starts; see node.log in the folder"
+        )
 
     def _run_attach(self) -> dict[str, Any]:
         program = self._find_program()
-        command = [program, "__folder", "attach", "--base", self._base, *(["--existing"] if self._existing else []), "--", self.url]
+        command = [
+            program,
+            "__folder",
+            "attach",
+            "--base",
+            self._base,
+            *(["--existing"] if self._existing else []),
+            "--",
+            self.url,
+        ]
         try:
             result = subprocess.run(  # noqa: S603
                 command,
@@ -153,7 +177,9 @@ class Folder:
                 creationflags=getattr(subprocess, "CREATE_NO_WINDOW", 0),
             )
         except subprocess.TimeoutExpired:
-            raise Unavailable(f"cannot open {self.url}: {program} did not finish in {ATTACH_TIMEOUT:.0f} s") from None
+            raise Unavailable(
+                f"cannot open {self.url}: {program} did not finish in {ATTACH_TIMEOUT:.0f} s"
+            ) from None
         except (OSError, ValueError) as error:
             self._program = None
             raise Invalid(f"cannot run the hawser program that {self.url} needs: {error}") from None
@@ -161,9 +187,13 @@ class Folder:
             info: dict[str, Any] = dict(json.loads(result.stdout))
         except (ValueError, TypeError):
             if result.returncode < 0:
-                raise Unavailable(f"cannot open {self.url}: {program} was killed by signal {-result.returncode}") from None
+                raise Unavailable(
+                    f"cannot open {self.url}: {program} was killed by signal {-result.returncode}"
+                ) from None
             output = result.stderr.decode(errors="replace").strip()[:200]
-            raise Invalid(f"{program} cannot open {self.url}, which needs hawser 0.3.0 or later ({output!r})") from None
+            raise Invalid(
+                f"{program} cannot open {self.url}, which needs hawser 0.3.0 or later ({output!r})"
+            ) from None
         if "code" in info:
             raise from_problem(info)
         return info

@@ -40,14 +40,23 @@ from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
-BYTES_PER_SECOND = 10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
+BYTES_PER_SECOND = (
+    10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
+)
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
-_NAME_MISMATCH = (62, 64)  # OpenSSL's codes for a certificate that lacks the host name or IP address
-HANG_UP_TIMEOUT = 1.0  # seconds for which an interrupted call waits for a response that may be on its way
+_NAME_MISMATCH = (
+    62,
+    64,
+)  # OpenSSL's codes for a certificate that lacks the host name or IP address
+HANG_UP_TIMEOUT = (
+    1.0  # seconds for which an interrupted call waits for a response that may be on its way
+)
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 _UNGUARDED = contextlib.nullcontext()
-_PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")  # a query parameter that needs no escaping
+_PLAIN_FIELD = re.compile(
+    r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*"
+)  # a query parameter that needs no escaping
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
 
 
@@ -57,7 +66,9 @@ class Answer:
 
     status: int
     _lines: Sequence[str]
-    _fields: Mapping[str, str]  # the headers by their names in lower case; much cheaper to read than ``headers``
+    _fields: Mapping[
+        str, str
+    ]  # the headers by their names in lower case; much cheaper to read than ``headers``
     body: bytes
     stream: Stream | None = None
 
@@ -87,7 +98,9 @@ class Interrupt:
         if not self.fired.is_set():
             self.fired.set()
             self._changed.notify()
-            if self._shut_down(socket.SHUT_WR):  # the node cancels a request when its sender hangs up
+            if self._shut_down(
+                socket.SHUT_WR
+            ):  # the node cancels a request when its sender hangs up
                 timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
                 timer.daemon = True
                 timer.start()
@@ -126,12 +139,22 @@ class Transport:
     """Sends requests to nodes, and retries retryable errors until the timeout."""
 
     def __init__(
-        self, urls: str, *, timeout: float, credentials: Credentials, folder: Folder | None = None, cluster: str = ""
+        self,
+        urls: str,
+        *,
+        timeout: float,
+        credentials: Credentials,
+        folder: Folder | None = None,
+        cluster: str = "",
     ) -> None:
         """With a folder, ``urls`` is empty, and the folder's node provides the only endpoint and the token."""
-        self._endpoints = [Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()]
+        self._endpoints = [
+            Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()
+        ]
         if not self._endpoints and not folder:
-            raise Invalid(f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser")
+            raise Invalid(
+                f"the URL contains no address; use for example {DEFAULT_URL} or file:agents.hawser"
+            )
         self._folder = folder
         self._node_key = ""
         self._pin = _pin.Pin(cluster)  # unused for a folder, whose token is valid for only one node
@@ -142,7 +165,9 @@ class Transport:
         self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._closes = 0  # the number of calls of close
-        self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}  # their close methods, and their process ids
+        self._readers: dict[
+            weakref.WeakMethod[Callable[[], None]], int
+        ] = {}  # their close methods, and their process ids
         self.clock = ClusterClock(self._read_clock)
         weakref.finalize(self, _retire, self._endpoints)
 
@@ -150,7 +175,9 @@ class Transport:
         """End the watches and stream readers, close the idle connections, and stop keeping a folder's node running."""
         self._closes += 1
         for method, pid in self._readers.copy().items():
-            if pid == os.getpid() and (close := method()):  # a forked child shares the connection with its parent
+            if pid == os.getpid() and (
+                close := method()
+            ):  # a forked child shares the connection with its parent
                 close()
         self._disconnect()
 
@@ -184,7 +211,11 @@ class Transport:
     def settings(self) -> dict[str, Any]:
         """Return the settings that another process needs to call the same nodes with the same credentials."""
         if self._folder:
-            return {"urls": "", "proof": self._credentials.settings(), "folder": self._folder.settings()}
+            return {
+                "urls": "",
+                "proof": self._credentials.settings(),
+                "folder": self._folder.settings(),
+            }
         urls = ",".join(endpoint.url for endpoint in self._endpoints)
         return {"urls": urls, "proof": self._credentials.settings(), "cluster": self._pin.value}
 
@@ -226,29 +257,53 @@ class Transport:
         restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
         is_transfer = not stream and (restores or len(body or b"") > CHUNK_SIZE)
         seeks_leader = (
-            write and len(self._endpoints) > 1 and path.startswith(_SAVES) and body is not None and not (is_transfer or wait)
+            write
+            and len(self._endpoints) > 1
+            and path.startswith(_SAVES)
+            and body is not None
+            and not (is_transfer or wait)
         )
-        leader = self._leader.index if seeks_leader else None  # gets one short attempt before the usual endpoint
+        leader = (
+            self._leader.index if seeks_leader else None
+        )  # gets one short attempt before the usual endpoint
         spent = 0.0  # the seconds of that attempt, which shorten the next attempt so that failover takes no longer
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         foreign: set[int] = set()  # the endpoints that belong to another cluster
-        refusal: HawserError | None = None  # the last error that explains more than a later timeout would
+        refusal: HawserError | None = (
+            None  # the last error that explains more than a later timeout would
+        )
         while True:
             pin = self._pin.value
             if self._folder:
                 began = time.monotonic()
-                all_headers["Authorization"] = "Bearer " + self._attach(self._folder, bool(write and sent)).token
+                all_headers["Authorization"] = (
+                    "Bearer " + self._attach(self._folder, bool(write and sent)).token
+                )
                 if timeout is None:  # starting the node does not count
-                    end, expected = end + time.monotonic() - began, expected + time.monotonic() - began
+                    end, expected = (
+                        end + time.monotonic() - began,
+                        expected + time.monotonic() - began,
+                    )
             else:
-                is_replaced = self.is_local and len(foreign) == len(self._endpoints) and not self._pin.is_given
-                all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin  # `hawser dev` was restarted
+                is_replaced = (
+                    self.is_local
+                    and len(foreign) == len(self._endpoints)
+                    and not self._pin.is_given
+                )
+                all_headers[_pin.HEADER] = (
+                    pin + "; or-newer" if is_replaced else pin
+                )  # `hawser dev` was restarted
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
-            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a retry gets the full wait again
+            limit = max(
+                end - time.monotonic(), wait + attempt if wait else 0.001
+            )  # a retry gets the full wait again
             if len(self._endpoints) > 1:
-                limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent)
+                limit = min(
+                    limit,
+                    attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size - spent,
+                )
             is_shortcut = False
             if leader is not None and leader != index and limit > 2 * _leader.ATTEMPT:
                 index, limit, is_shortcut = leader, _leader.ATTEMPT, True
@@ -258,13 +313,20 @@ class Transport:
             if is_transfer:
                 all_headers["Progress-Id"] = os.urandom(16).hex()
             latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
-            exchange, sent_at = _Exchange(self._endpoints[index], limit, stream, latest, interrupt), now()
-            error = await exchange.run(method, target, body, all_headers, max(limit - wait, min(limit, attempt)))
+            exchange, sent_at = (
+                _Exchange(self._endpoints[index], limit, stream, latest, interrupt),
+                now(),
+            )
+            error = await exchange.run(
+                method, target, body, all_headers, max(limit - wait, min(limit, attempt))
+            )
             if closes != self._closes:  # a call that began before close leaves nothing open
                 self._disconnect()
             self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
-            if timeout is None:  # a failed transfer still uses up part of the timeout, or the call could retry forever
+            if (
+                timeout is None
+            ):  # a failed transfer still uses up part of the timeout, or the call could retry forever
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
@@ -280,27 +342,40 @@ class Transport:
             self._leader.drop(index)
             if error.code == "wrong_cluster":
                 foreign.add(index)
-            if error.code == "wrong_cluster" or isinstance(error.__cause__, ssl.SSLCertVerificationError):
+            if error.code == "wrong_cluster" or isinstance(
+                error.__cause__, ssl.SSLCertVerificationError
+            ):
                 refusal = error
             if exchange.delay:
                 not_before[index] = time.monotonic() + exchange.delay
             if self._preferred == index:
                 self._preferred = (index + 1) % len(self._endpoints)
-            if (attempts % len(self._endpoints) == 0 and not is_shortcut) or (error.retry == "backoff" and exchange.sent):
+            if (attempts % len(self._endpoints) == 0 and not is_shortcut) or (
+                error.retry == "backoff" and exchange.sent
+            ):
                 sleep = pause * random.uniform(0.5, 1)  # noqa: S311
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
                 sleep = 0
-            if time.monotonic() >= expected + OVERRUN and may_extend:  # this process was paused, so the nodes had too little time
-                end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
+            if (
+                time.monotonic() >= expected + OVERRUN and may_extend
+            ):  # this process was paused, so the nodes had too little time
+                end, may_extend = (
+                    max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size),
+                    False,
+                )
             _, delay = self._next_endpoint(not_before)
             sleep = max(sleep, delay)
             expected = time.monotonic() + sleep
             if expected >= end:
-                final = self._give_up(refusal if refusal and error.__cause__ else error, bool(write and sent))
+                final = self._give_up(
+                    refusal if refusal and error.__cause__ else error, bool(write and sent)
+                )
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
                     await _sleep(max(end - time.monotonic(), 0), interrupt)
-                    vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
+                    vars(final)["retry_after"] = max(
+                        expected - time.monotonic(), 0
+                    )  # for transient.retry_after
                 raise final
             if await _sleep(sleep, interrupt):
                 raise error
@@ -308,20 +383,30 @@ class Transport:
     def _search_leader(self, follower: int, role: str, closes: int) -> None:
         """Ask the other endpoints for their roles in the background, so that an unreachable node delays no call."""
         wanted = role.replace("follower", "leader")  # a deposed leader reports an earlier term
-        probes = {index: _Exchange(one, _leader.PROBE_TIMEOUT) for index, one in enumerate(self._endpoints) if index != follower}
+        probes = {
+            index: _Exchange(one, _leader.PROBE_TIMEOUT)
+            for index, one in enumerate(self._endpoints)
+            if index != follower
+        }
 
         def search() -> None:
-            with contextlib.suppress(HawserError):  # an ordinary call reports unreadable credentials
+            with contextlib.suppress(
+                HawserError
+            ):  # an ordinary call reports unreadable credentials
                 headers = {**self._credentials.headers(), _pin.HEADER: self._pin.value}
                 for index, probe in probes.items():
                     if closes != self._closes:
                         return
-                    block(probe.run("HEAD", "/v1/openapi.json", None, headers, _leader.PROBE_TIMEOUT))
+                    block(
+                        probe.run("HEAD", "/v1/openapi.json", None, headers, _leader.PROBE_TIMEOUT)
+                    )
                     if probe.role == wanted:
                         self._leader.index = index
                         return
 
-        with contextlib.suppress(RuntimeError):  # the process is exiting, or has reached its thread limit
+        with contextlib.suppress(
+            RuntimeError
+        ):  # the process is exiting, or has reached its thread limit
             threading.Thread(target=search, name="hawserdb leader", daemon=True).start()
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
@@ -341,7 +426,10 @@ class Transport:
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
         """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
         moment, best, count = time.monotonic(), self._preferred, len(self._endpoints)
-        delays = {index % count: max(not_before.get(index % count, moment) - moment, 0) for index in range(best, best + count)}
+        delays = {
+            index % count: max(not_before.get(index % count, moment) - moment, 0)
+            for index in range(best, best + count)
+        }
         return min(delays.items(), key=lambda item: item[1])
 
     def _diagnose(self, cause: BaseException | None) -> str:
@@ -352,9 +440,15 @@ class Transport:
             if cause.verify_code in _NAME_MISMATCH:
                 return "the node's certificate does not list this host; use a name that it lists, or add the name to it"
             return "the node's certificate is not trusted; check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
-        if not self._has_response and isinstance(cause, ConnectionResetError | http.client.BadStatusLine):
+        if not self._has_response and isinstance(
+            cause, ConnectionResetError | http.client.BadStatusLine
+        ):
             return "the address sent no HTTP response; $HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
-        if [e.url for e in self._endpoints] == [DEFAULT_URL] and variable("HAWSER_ENDPOINTS") and not variable("HAWSER_URL"):
+        if (
+            [e.url for e in self._endpoints] == [DEFAULT_URL]
+            and variable("HAWSER_ENDPOINTS")
+            and not variable("HAWSER_URL")
+        ):
             return "$HAWSER_ENDPOINTS applies only to Go and the command line; set $HAWSER_URL to the nodes' HTTP port (7480)"
         return ""
 
@@ -362,7 +456,9 @@ class Transport:
         diagnosis = self._diagnose(error.__cause__)
         if unknown:
             detail = f"{error.detail}: {diagnosis}" if diagnosis else error.detail
-            final: HawserError = OutcomeUnknown(f"{detail}; an earlier attempt may have been executed")
+            final: HawserError = OutcomeUnknown(
+                f"{detail}; an earlier attempt may have been executed"
+            )
         elif isinstance(error, OutcomeUnknown) or (type(error) is Unavailable and error.__cause__):
             nodes = ", ".join(endpoint.url for endpoint in self._endpoints)
             advice = diagnosis or (
@@ -397,7 +493,9 @@ def query_string(query: Mapping[str, Any]) -> str:
             fields.append(urlencode({key: value}, doseq=True))
         else:
             fields.append(
-                text if _PLAIN_FIELD.fullmatch(text := f"{key}={value}") else f"{quote_plus(key)}={quote_plus(str(value))}"
+                text
+                if _PLAIN_FIELD.fullmatch(text := f"{key}={value}")
+                else f"{quote_plus(key)}={quote_plus(str(value))}"
             )
     return "&".join(filter(None, fields))
 
@@ -417,9 +515,20 @@ class _Exchange:
     """One request and its response. ``sent`` is true if the node may have received the request."""
 
     def __init__(
-        self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf, interrupt: Interrupt | None = None
+        self,
+        endpoint: Endpoint,
+        limit: float,
+        stream: float = 0,
+        end: float = math.inf,
+        interrupt: Interrupt | None = None,
     ) -> None:
-        self._endpoint, self._limit, self._stream, self._end, self._interrupt = endpoint, limit, stream, end, interrupt
+        self._endpoint, self._limit, self._stream, self._end, self._interrupt = (
+            endpoint,
+            limit,
+            stream,
+            end,
+            interrupt,
+        )
         self._generation = endpoint.generation
         self._transfer: Transfer | None = None
         self.sent = False
@@ -429,16 +538,31 @@ class _Exchange:
         self.duration = 0.0  # seconds during which the transfer of a state made progress
 
     async def run(
-        self, method: str, target: str, body: bytes | None, headers: Mapping[str, str], connect_timeout: float
+        self,
+        method: str,
+        target: str,
+        body: bytes | None,
+        headers: Mapping[str, str],
+        connect_timeout: float,
     ) -> Answer | HawserError:
         """Return the node's successful response, its error, or the error that prevented a response."""
-        head = request_head(method, target, self._endpoint.authority, headers, None if body is None else len(body))
+        head = request_head(
+            method, target, self._endpoint.authority, headers, None if body is None else len(body)
+        )
         try:
-            sock = self._endpoint.acquire(connect_timeout, self._interrupt.attempt if self._interrupt else None)
+            sock = self._endpoint.acquire(
+                connect_timeout, self._interrupt.attempt if self._interrupt else None
+            )
             answer = await self._exchange(sock, Response(method), head, body or b"", headers)
-        except (OSError, http.client.HTTPException, UnicodeError) as cause:  # the last is for a host name such as "a..b"
+        except (
+            OSError,
+            http.client.HTTPException,
+            UnicodeError,
+        ) as cause:  # the last is for a host name such as "a..b"
             kind = OutcomeUnknown if self.sent else Unavailable
-            error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
+            error = kind(
+                f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}"
+            )
             error.__cause__ = cause
             return error
         self.cluster = answer._fields.get("cluster-id")
@@ -449,28 +573,50 @@ class _Exchange:
         return _error_of(answer)
 
     async def _exchange(
-        self, sock: socket.socket, response: Response, head: bytes, body: bytes, headers: Mapping[str, str]
+        self,
+        sock: socket.socket,
+        response: Response,
+        head: bytes,
+        body: bytes,
+        headers: Mapping[str, str],
     ) -> Answer:
         try:
             sock.settimeout(self._limit)
             self.sent = True
             if "Progress-Id" in headers:
-                self._transfer = Transfer(sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit))
+                self._transfer = Transfer(
+                    sock, self._limit, self._end, lambda limit: self._idle_time(headers, limit)
+                )
             with self._interrupt.attempt(sock) if self._interrupt else _UNGUARDED:
                 is_sent = self._send(sock, head, body)
                 while not response.status:
-                    response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
+                    response.feed(
+                        self._transfer.receive()
+                        if self._transfer
+                        else await receive(sock, self._limit)
+                    )
             if self._stream and response.status == 200:
-                return Answer(200, response.lines, response.fields, b"", Stream(sock, response, self._stream))
+                return Answer(
+                    200, response.lines, response.fields, b"", Stream(sock, response, self._stream)
+                )
             while not response.is_complete:
-                response.feed(self._transfer.receive() if self._transfer else await receive(sock, self._limit))
+                response.feed(
+                    self._transfer.receive() if self._transfer else await receive(sock, self._limit)
+                )
         except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
             sock.close()
             raise
         finally:
             if self._transfer:
-                self.duration, self._transfer = self._transfer.duration, None  # ends a reference cycle
-        if is_sent and response.keeps_alive and not (self._interrupt and self._interrupt.fired.is_set()):
+                self.duration, self._transfer = (
+                    self._transfer.duration,
+                    None,
+                )  # ends a reference cycle
+        if (
+            is_sent
+            and response.keeps_alive
+            and not (self._interrupt and self._interrupt.fired.is_set())
+        ):
             self._endpoint.release(sock, self._generation)
         else:
             sock.close()
@@ -492,7 +638,9 @@ class _Exchange:
         """Ask the node for how many seconds the request has been idle. Return None if the node does not report it."""
         credentials = {name: value for name, value in headers.items() if name == "Authorization"}
         answer = block(
-            _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, credentials, limit)
+            _Exchange(self._endpoint, limit).run(
+                "GET", "/v1/progress/" + headers["Progress-Id"], None, credentials, limit
+            )
         )
         try:
             return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
@@ -507,14 +655,20 @@ def _is_result(answer: Answer) -> bool:
     """Report whether a response is a node's successful result, and not an error or a proxy's page."""
     if answer.status in (204, 304):
         return True
-    return answer.status < 300 and ("hawser-seen" in answer._fields or answer._fields.get("content-type") in _CONTENT_TYPES)
+    return answer.status < 300 and (
+        "hawser-seen" in answer._fields or answer._fields.get("content-type") in _CONTENT_TYPES
+    )
 
 
 def _delay_of(answer: Answer) -> float:
     """Return the seconds that an error response asks the caller to wait."""
     delay = delay_in(answer._fields) or 0
     # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
-    return 0 if answer.status == 503 and "hawser-error" in answer._fields and delay <= MAX_BACKOFF else delay
+    return (
+        0
+        if answer.status == 503 and "hawser-error" in answer._fields and delay <= MAX_BACKOFF
+        else delay
+    )
 
 
 def _error_of(answer: Answer) -> HawserError:
@@ -529,4 +683,6 @@ def _error_of(answer: Answer) -> HawserError:
     if rest:  # the response to HEAD has no body
         return from_problem({"code": code, "retry": rest})
     text = answer.body[:200].decode("utf-8", "replace")
-    return OutcomeUnknown(f"status {answer.status} from a server that is not a Hawser node: {text!r}")
+    return OutcomeUnknown(
+        f"status {answer.status} from a server that is not a Hawser node: {text!r}"
+    )

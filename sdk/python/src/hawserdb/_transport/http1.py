@@ -8,7 +8,13 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Callable, Mapping, Sequence
-from http.client import BadStatusLine, HTTPException, HTTPMessage, IncompleteRead, RemoteDisconnected
+from http.client import (
+    BadStatusLine,
+    HTTPException,
+    HTTPMessage,
+    IncompleteRead,
+    RemoteDisconnected,
+)
 from typing import Any
 
 from .._base.errors import Invalid
@@ -19,7 +25,9 @@ MAX_CACHED_HEAD = 4096  # characters of the longest head whose parsed lines are 
 MAX_CHUNK_LINE = 4096  # bytes of a chunk's size and extensions
 
 _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
-_FORBIDDEN = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udc7f\udd00-\udfff]")  # the other surrogates represent raw bytes
+_FORBIDDEN = re.compile(
+    r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udc7f\udd00-\udfff]"
+)  # the other surrogates represent raw bytes
 _STATUS = re.compile(r"HTTP/1\.([0-9]) +([1-9][0-9][0-9])(?: |\r?$)")
 _HEAD_END = re.compile(rb"\n\r?\n")
 _LENGTH = re.compile(r"[0-9]{1,18}")
@@ -27,19 +35,29 @@ _CHUNK_SIZE = re.compile(rb"([0-9A-Fa-f]{1,15})[ \t]*(?:;|$)")
 _FRAMING = frozenset(("content-length", "transfer-encoding", "connection"))
 
 
-def request_head(method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None) -> bytes:
+def request_head(
+    method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None
+) -> bytes:
     """Return the head of a request whose body has ``length`` bytes. Raise ValueError if a field would break the framing."""
     template = _request_template(method, tuple(headers), length is not None)
     values = [*headers.values()]
     if {*map(type, values)} != {str}:
-        values = [value.decode(errors="surrogateescape") if isinstance(value, bytes) else f"{value}" for value in values]
+        values = [
+            value.decode(errors="surrogateescape") if isinstance(value, bytes) else f"{value}"
+            for value in values
+        ]
     text = "".join(values)
     if not text.isprintable():
         for name, value in zip(headers, values, strict=True):
             if _FORBIDDEN.search(value):
-                raise Invalid(f"the header {name!r} has an invalid value; remove control characters and lone surrogates")
+                raise Invalid(
+                    f"the header {name!r} has an invalid value; remove control characters and lone surrogates"
+                )
     if not text.isascii():
-        values = [value if isinstance(raw, bytes) else _decoded(value) for raw, value in zip(headers.values(), values, strict=True)]
+        values = [
+            value if isinstance(raw, bytes) else _decoded(value)
+            for raw, value in zip(headers.values(), values, strict=True)
+        ]
     return template.format(target, host, length or 0, *values).encode(errors="surrogateescape")
 
 
@@ -63,7 +81,12 @@ def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> st
         if not _TOKEN.fullmatch(name):  # a token contains no braces
             raise ValueError(f"the header {name!r} has an invalid name")
         defaults.pop(name.lower(), None)
-    lines = [method + " {0} HTTP/1.1", *defaults.values(), *(f"{name}: {{{index}}}" for index, name in enumerate(names, 3)), ""]
+    lines = [
+        method + " {0} HTTP/1.1",
+        *defaults.values(),
+        *(f"{name}: {{{index}}}" for index, name in enumerate(names, 3)),
+        "",
+    ]
     return "\r\n".join(lines) + "\r\n"
 
 
@@ -96,7 +119,9 @@ class Response:
         data, self._unparsed, at = self._unparsed + data, b"", 0
         while at < len(data):
             if self.is_complete:
-                self.keeps_alive = False  # the next request would take the extra bytes for its response
+                self.keeps_alive = (
+                    False  # the next request would take the extra bytes for its response
+                )
                 return
             start, at = at, self._state(self, data, at)
             if at < 0:
@@ -143,14 +168,18 @@ class Response:
         if "\n " in text or "\n\t" in text:
             lines = _unfold(lines)
         self.lines = lines
-        self.fields = dict(map(_cached_field if len(text) <= MAX_CACHED_HEAD else _field, lines[::-1]))
+        self.fields = dict(
+            map(_cached_field if len(text) <= MAX_CACHED_HEAD else _field, lines[::-1])
+        )
         if len(self.fields) == len(lines):
             return self.fields
         framing: dict[str, str] = {}
         for key, value in map(_field, lines):
             if key in _FRAMING:
                 value = value.lower()
-                framing[key] = value if framing.get(key, value) == value else f"{framing[key]},{value}"
+                framing[key] = (
+                    value if framing.get(key, value) == value else f"{framing[key]},{value}"
+                )
         return framing
 
     def _begin_body(self, status: int, framing: Mapping[str, str], *, is_old: bool) -> None:
@@ -160,7 +189,9 @@ class Response:
             self.is_complete = True
         elif (coding := framing.get("transfer-encoding", "identity").lower()) != "identity":
             if coding != "chunked":
-                raise HTTPException(f"the response has the unsupported transfer encoding {coding[:40]!r}")
+                raise HTTPException(
+                    f"the response has the unsupported transfer encoding {coding[:40]!r}"
+                )
             self._state = Response._chunk_size
         elif (length := framing.get("content-length")) is not None:
             if not _LENGTH.fullmatch(length):

@@ -23,7 +23,9 @@ class Stream:
         sock.settimeout(timeout)
         self._sock, self._response, self._timeout = sock, response, timeout
         self._buffer = bytearray(response.take())
-        self._lock = threading.RLock()  # guards the fields below; a signal handler may close the stream
+        self._lock = (
+            threading.RLock()
+        )  # guards the fields below; a signal handler may close the stream
         self._is_reading = self._is_closed = False
         self._close_socket = weakref.finalize(self, sock.close)
         self._close_socket.atexit = False  # a daemon thread may still be reading
@@ -34,7 +36,9 @@ class Stream:
         A broken, silent or closed connection raises OSError or HTTPException.
         """
         searched = 0
-        while not (end := self._buffer.find(b"\n", searched) + 1) and not self._response.is_complete:
+        while (
+            not (end := self._buffer.find(b"\n", searched) + 1) and not self._response.is_complete
+        ):
             searched = len(self._buffer)
             if searched > MAX_LINE:
                 raise http.client.HTTPException(f"a line of the response exceeds {MAX_LINE} bytes")

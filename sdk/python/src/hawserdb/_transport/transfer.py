@@ -23,7 +23,13 @@ class Transfer:
     for how many seconds the request has been idle at the node, or None.
     """
 
-    def __init__(self, sock: socket.socket, limit: float, end: float, query_idle: Callable[[float], float | None]) -> None:
+    def __init__(
+        self,
+        sock: socket.socket,
+        limit: float,
+        end: float,
+        query_idle: Callable[[float], float | None],
+    ) -> None:
         self._sock, self._limit, self._end, self._query_idle = sock, limit, end, query_idle
         self._started = time.monotonic()
         self._received = 0
@@ -61,4 +67,7 @@ class Transfer:
             idle = self._query_idle(remaining / 2)
             if idle is not None:
                 moved = time.monotonic() - idle
-                deadline, self.duration = max(deadline, moved + self._limit), max(self.duration, moved - self._started)
+                deadline, self.duration = (
+                    max(deadline, moved + self._limit),
+                    max(self.duration, moved - self._started),
+                )

@@ -91,13 +91,25 @@ class _CheckRunner:
 
     async def _once(self) -> str:
         try:
-            with contextlib.nullcontext() if inspect.iscoroutinefunction(self.check.function) else blocking():
+            with (
+                contextlib.nullcontext()
+                if inspect.iscoroutinefunction(self.check.function)
+                else blocking()
+            ):
                 result = self.check.function()
             if inspect.iscoroutine(result):
                 result = await resolve(self._finish(result, self.check.timeout))
             values = result.items() if isinstance(result, Mapping) else [("", result)]
-            numbers = {key: value for key, value in values if isinstance(value, (int, float)) and not isinstance(value, bool)}
-            self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
+            numbers = {
+                key: value
+                for key, value in values
+                if isinstance(value, (int, float)) and not isinstance(value, bool)
+            }
+            self.metrics = {
+                f"{self.name} {key}".strip(): value
+                for key, value in numbers.items()
+                if math.isfinite(value)
+            }
         except Exception as error:
             return scrub(str(error)) or type(error).__name__
         return "returned False" if result is False else ""
@@ -146,7 +158,9 @@ class HealthMonitor:
     def running(self, *, is_scheduled: bool = False) -> Iterator[None]:
         """Run the checks, and include the agent in probes, during a block. The checks get threads unless ``is_scheduled``."""
         stopped = self._stopped = Flag()
-        for work in [runner.run for runner in self._runners] + [self._report_while_hung] * self._is_default:
+        for work in [runner.run for runner in self._runners] + [
+            self._report_while_hung
+        ] * self._is_default:
             spawn_background(work(stopped), "hawserdb health", is_scheduled=is_scheduled)
         _running.add(self)
         before = _hang.current.set(self.pulse)
@@ -158,11 +172,19 @@ class HealthMonitor:
             stopped.set()
 
     def _problem(self) -> str:
-        return "; ".join(filter(None, (runner.problem() for runner in self._runners if not runner.check.ready_only)))
+        return "; ".join(
+            filter(
+                None, (runner.problem() for runner in self._runners if not runner.check.ready_only)
+            )
+        )
 
     def report(self) -> dict[str, Any]:
         """Return the fields of a health report that the leader uses to decide on failover."""
-        metrics = [(_truncate(name, MAX_NAME), value) for runner in self._runners for name, value in runner.metrics.items()]
+        metrics = [
+            (_truncate(name, MAX_NAME), value)
+            for runner in self._runners
+            for name, value in runner.metrics.items()
+        ]
         return {
             "problem": _truncate(self._problem(), MAX_PROBLEM),
             "metrics": dict(metrics[:MAX_METRICS]),
@@ -174,9 +196,16 @@ class HealthMonitor:
     def status(self) -> dict[str, Any]:
         """Return the agent's entry in a probe response."""
         problem = hang(self.pulse.silence, adaptive=self._is_default) or self._problem()
-        is_ready = not problem and all(runner.has_passed and not runner.problem() for runner in self._runners)
+        is_ready = not problem and all(
+            runner.has_passed and not runner.problem() for runner in self._runners
+        )
         is_active = bool(self._hold and self._hold.fence and not self._hold._reason)
-        return {"agent": self._agent.name, "state": "active" if is_active else "waiting", "problem": problem, "ready": is_ready}
+        return {
+            "agent": self._agent.name,
+            "state": "active" if is_active else "waiting",
+            "problem": problem,
+            "ready": is_ready,
+        }
 
     def _is_stuck(self) -> bool:
         """Report whether a step is still running although its claim is lost."""
@@ -206,10 +235,16 @@ class HealthMonitor:
         hold = Hold(db, "claims", name, self._hold.ttl, {})
         hold._report = lambda: {
             "steps": 0,
-            "problem": hang((silence[0], 0), adaptive=True) + ": the step is still running after the claim was lost",
+            "problem": hang((silence[0], 0), adaptive=True)
+            + ": the step is still running after the claim was lost",
         }
         with held(hold, 0):
-            while not block(stopped.wait(1)) and self._is_stuck() and hold.left > 0 and claimants() == 1:
+            while (
+                not block(stopped.wait(1))
+                and self._is_stuck()
+                and hold.left > 0
+                and claimants() == 1
+            ):
                 pass
 
 

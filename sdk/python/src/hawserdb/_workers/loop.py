@@ -122,13 +122,20 @@ class ClaimLoop:
     def join(self, timeout: float) -> bool:
         """Wait until all work has ended, and report whether it did within ``timeout`` seconds."""
         with self.changed:
-            return self.changed.wait_for(lambda: not self.running, min(max(timeout, 0), threading.TIMEOUT_MAX))
+            return self.changed.wait_for(
+                lambda: not self.running, min(max(timeout, 0), threading.TIMEOUT_MAX)
+            )
 
 
-def release_all(grants: Sequence[Grant], timeout: float | None = None, *, is_scheduled: bool = False) -> None:
+def release_all(
+    grants: Sequence[Grant], timeout: float | None = None, *, is_scheduled: bool = False
+) -> None:
     """Release agents in parallel, because each release may time out."""
 
     async def release(grant: Grant) -> None:
         grant.release()
 
-    concurrent.futures.wait([spawn(release(grant), "hawserdb call", is_scheduled=is_scheduled) for grant in grants], timeout)
+    concurrent.futures.wait(
+        [spawn(release(grant), "hawserdb call", is_scheduled=is_scheduled) for grant in grants],
+        timeout,
+    )

@@ -32,7 +32,10 @@ log = logging.getLogger("hawserdb")
 TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
-ADMITTED, OUTDATED = "admitted", "outdated"  # of a grant; no worker has the definition of an outdated limit
+ADMITTED, OUTDATED = (
+    "admitted",
+    "outdated",
+)  # of a grant; no worker has the definition of an outdated limit
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
@@ -48,7 +51,9 @@ class Topic:
     max: int = 0  # the max number of agents to claim from the queue; 0 sets no limit
     priority: int = 0
     running: int = 0
-    limit_definition: str = ""  # identifies the limit that the caller's code has for the queue's agents
+    limit_definition: str = (
+        ""  # identifies the limit that the caller's code has for the queue's agents
+    )
 
 
 class Grant:
@@ -77,7 +82,11 @@ class Grant:
         """Call ``read`` with the agent's state and content type. Only a large or damaged state needs a request."""
         own, version = self.own, self.version
         state = None if self._state is None else base64.b64decode(self._state)
-        if state is None or own.head != own.hold._grant["head"] or hashlib.sha256(state).hexdigest() != version.sha256:
+        if (
+            state is None
+            or own.head != own.hold._grant["head"]
+            or hashlib.sha256(state).hexdigest() != version.sha256
+        ):
             return own._load(read)
         own._at(own.head, own._seen or "", state)
         return read(state, version.content_type)
@@ -99,12 +108,23 @@ def postpone(own: Owned, seconds: float) -> None:
 
     A failure is only logged, because the agent is then merely due sooner.
     """
-    body = {"agent": own.name, "fence": own.hold.fence, "delay_ms": math.ceil(1000 * min(max(seconds, 0), MAX_DELAY))}
+    body = {
+        "agent": own.name,
+        "fence": own.hold.fence,
+        "delay_ms": math.ceil(1000 * min(max(seconds, 0), MAX_DELAY)),
+    }
     try:
         own.check()
-        own._db.call("POST", "queues/postpone", body=json.dumps(body).encode(), timeout=own.hold.ttl)
+        own._db.call(
+            "POST", "queues/postpone", body=json.dumps(body).encode(), timeout=own.hold.ttl
+        )
     except HawserError as error:
-        log.log(logging.DEBUG if isinstance(error, OwnershipLost) else logging.WARNING, "cannot postpone %r: %s", own.name, error)
+        log.log(
+            logging.DEBUG if isinstance(error, OwnershipLost) else logging.WARNING,
+            "cannot postpone %r: %s",
+            own.name,
+            error,
+        )
 
 
 def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
@@ -134,7 +154,9 @@ class Claimer:
         self.accepted: Future[None] = Future()
         """Done once the cluster has accepted a claim call, which shows that it has queues."""
 
-    def claim(self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = "") -> list[Grant]:
+    def claim(
+        self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = ""
+    ) -> list[Grant]:
         """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
 
         The list is empty after the wait, an interruption or an outage. An outage, and a cluster that is too old,
@@ -159,11 +181,19 @@ class Claimer:
         try:
             if self._stopped.is_set():
                 return []
-            answer = self._db.call("POST", "queues/claim", body=json.dumps(request).encode(), wait=wait, interrupt=interrupt).json()
+            answer = self._db.call(
+                "POST",
+                "queues/claim",
+                body=json.dumps(request).encode(),
+                wait=wait,
+                interrupt=interrupt,
+            ).json()
         except HawserError as error:
             if agent and not interrupt.fired.is_set():
                 raise
-            if error.code == "invalid" and any("limit_definition" in queue for queue in queues):  # nodes of 0.3.0 reject the field
+            if error.code == "invalid" and any(
+                "limit_definition" in queue for queue in queues
+            ):  # nodes of 0.3.0 reject the field
                 self._recheck_at = now() + RECHECK
                 return self.claim(count, topics, wait, agent=agent)
             if not interrupt.fired.is_set():
@@ -173,7 +203,9 @@ class Claimer:
             if interrupt.fired.is_set():
                 self._interrupt = Interrupt(now)
         self._logged = ""
-        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())  # the node's clock may be faster
+        since = min(
+            interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now()
+        )  # the node's clock may be faster
         self._db._clock.observe(answer.get("time_ms"), since)
         if not self.accepted.done():
             self.accepted.set_result(None)
@@ -190,10 +222,18 @@ class Claimer:
 
     def _handle(self, error: HawserError) -> None:
         is_too_old = error.code == "unimplemented"
-        if error.retry == "never" and not is_too_old and error.code not in ("storage_full", "busy", "lease_expired"):
+        if (
+            error.retry == "never"
+            and not is_too_old
+            and error.code not in ("storage_full", "busy", "lease_expired")
+        ):
             raise error
         if self._logged != error.code:
             self._logged = error.code
-            advice = "queues need feature level 4, so upgrade all nodes to 0.3.0 or later: " if is_too_old else ""
+            advice = (
+                "queues need feature level 4, so upgrade all nodes to 0.3.0 or later: "
+                if is_too_old
+                else ""
+            )
             log.warning("cannot claim work under %r, retrying: %s%s", self._prefix, advice, error)
         self._stopped.wait(PAUSE)

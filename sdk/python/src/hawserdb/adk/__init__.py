@@ -38,7 +38,9 @@ with compat.RELEASE.checked({}):
 
 HEAD = "adk.session"  # the labels that repeat a session's first line, for listings
 
-Head = dict[str, Any]  # a session's state, update time and event count, and its ids if its name contains a hash
+Head = dict[
+    str, Any
+]  # a session's state, update time and event count, and its ids if its name contains a hash
 Values = dict[str, Any]
 
 
@@ -53,7 +55,14 @@ class HawserSessionService(BaseSessionService):
     For a folder, set ``$HAWSER_URL`` or pass ``file:PATH``.
     """
 
-    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "adk", uri: str = "", agents_dir: str | None = None) -> None:
+    def __init__(
+        self,
+        hawser: Hawser | None = None,
+        *,
+        prefix: str = "adk",
+        uri: str = "",
+        agents_dir: str | None = None,
+    ) -> None:
         self._db = _client_at(uri) if uri and hawser is None else client_of(hawser)
         self._prefix = prefix
         self._open = LRUCache(lambda name: Lines(self._db.agent(name)))
@@ -69,7 +78,12 @@ class HawserSessionService(BaseSessionService):
         return self._open[self._name(app_name, user_id, session_id)]
 
     async def create_session(
-        self, *, app_name: str, user_id: str, state: Values | None = None, session_id: str | None = None
+        self,
+        *,
+        app_name: str,
+        user_id: str,
+        state: Values | None = None,
+        session_id: str | None = None,
     ) -> Session:
         """Create a session, with a new id if none is given."""
         name = (session_id or "").strip() or uuid.new_uuid()
@@ -92,7 +106,12 @@ class HawserSessionService(BaseSessionService):
         return session
 
     async def get_session(
-        self, *, app_name: str, user_id: str, session_id: str, config: GetSessionConfig | None = None
+        self,
+        *,
+        app_name: str,
+        user_id: str,
+        session_id: str,
+        config: GetSessionConfig | None = None,
     ) -> Session | None:
         """Return a session with the events that ``config`` selects, by default all. Return None if it does not exist."""
         session_id = session_id.strip()
@@ -102,12 +121,16 @@ class HawserSessionService(BaseSessionService):
         head = json.loads(lines[0])
         events = [_event(line) for line in _wanted(lines[1 : 1 + head["events"]], config)]
         names = [self._name(app_name), self._name(app_name, user_id)]
-        session = _session(app_name, user_id, session_id, head, await _call(self._load, names), names)
+        session = _session(
+            app_name, user_id, session_id, head, await _call(self._load, names), names
+        )
         session.events = events
         compat.set_version(session, version)
         return session
 
-    async def list_sessions(self, *, app_name: str, user_id: str | None = None) -> ListSessionsResponse:
+    async def list_sessions(
+        self, *, app_name: str, user_id: str | None = None
+    ) -> ListSessionsResponse:
         """Return the sessions of an app or of one user, without their events, oldest first."""
         return ListSessionsResponse(sessions=await _call(self._list, app_name, user_id))
 
@@ -117,7 +140,10 @@ class HawserSessionService(BaseSessionService):
         versions: dict[str, int] = {}
         for agent in self._db.agents(app if user_id is None else self._name(app_name, user_id)):
             if agent.version and agent.name.count("/") == app.count("/") + 2:
-                heads[agent.name], versions[agent.name] = text_in(agent.version.labels, HEAD), agent.version.number
+                heads[agent.name], versions[agent.name] = (
+                    text_in(agent.version.labels, HEAD),
+                    agent.version.number,
+                )
         users = {name.rpartition("/")[0] for name in heads}
         states = self._load([app, *users, *(name for name, head in heads.items() if not head)])
         sessions = []
@@ -128,17 +154,25 @@ class HawserSessionService(BaseSessionService):
                 continue
             about = json.loads(text)
             stored_user, stored_session = about.get("ids", (None, None))
-            owner, session = id_in(app, user, user_id, stored_user), id_in(user, name, stored_session)
+            owner, session = (
+                id_in(app, user, user_id, stored_user),
+                id_in(user, name, stored_session),
+            )
             if owner is not None and session is not None:
                 listed = _session(app_name, owner, session, about, states, [app, user])
                 compat.set_version(listed, versions[name])
                 sessions.append(listed)
-        return sorted(sessions, key=lambda listed: (listed.last_update_time, listed.user_id, listed.id))
+        return sorted(
+            sessions, key=lambda listed: (listed.last_update_time, listed.user_id, listed.id)
+        )
 
     def _load(self, names: Iterable[str]) -> dict[str, bytes]:
         """Return the states of the named agents, omitting agents that do not exist."""
         wanted = {self._shared_agent(name).name: name for name in names}
-        return {wanted[name]: state for name, _, state in load_all(self._db, [(name, 0) for name in wanted])}
+        return {
+            wanted[name]: state
+            for name, _, state in load_all(self._db, [(name, 0) for name in wanted])
+        }
 
     async def delete_session(self, *, app_name: str, user_id: str, session_id: str) -> None:
         """Delete a session with all of its versions."""
@@ -146,7 +180,9 @@ class HawserSessionService(BaseSessionService):
 
     async def get_user_state(self, *, app_name: str, user_id: str) -> Values:
         """Return the user-scoped state, without the prefix ``user:`` in its keys."""
-        state: Values = await _call(lambda: self._shared_agent(self._name(app_name, user_id)).load(default={}))
+        state: Values = await _call(
+            lambda: self._shared_agent(self._name(app_name, user_id)).load(default={})
+        )
         return state
 
     async def append_event(self, session: Session, event: Event) -> Event:
@@ -187,7 +223,9 @@ class HawserSessionService(BaseSessionService):
             if old[-len(new) :] == new:
                 return None  # the response to an earlier attempt was lost
             if _is_stale(session, lines.version, head, old):
-                raise StaleSessionError("The session has changed since it was loaded. Reload it before appending events.")
+                raise StaleSessionError(
+                    "The session has changed since it was loaded. Reload it before appending events."
+                )
             return [existing[0], *old, *new]
 
         def add(existing: list[bytes]) -> list[bytes] | None:
@@ -199,7 +237,10 @@ class HawserSessionService(BaseSessionService):
                 placed[0] = line_of(head)
             return placed
 
-        labels, beside = (lambda: labels_of(HEAD, json.dumps(head))), self._shared(session.app_name, session.user_id, values)
+        labels, beside = (
+            (lambda: labels_of(HEAD, json.dumps(head))),
+            self._shared(session.app_name, session.user_id, values),
+        )
         with lines.turn:  # parallel agents share the session
             if compat.version_of(session) != str(lines.version):
                 lines.read()
@@ -213,9 +254,14 @@ class HawserSessionService(BaseSessionService):
             compat.set_version(session, lines.version)
             session.last_update_time = events[-1].timestamp
 
-    def _shared(self, app_name: str, user_id: str, values: Values) -> Callable[[], Sequence[Saving]]:
+    def _shared(
+        self, app_name: str, user_id: str, values: Values
+    ) -> Callable[[], Sequence[Saving]]:
         """Return a function that builds the saves of the app-scoped and user-scoped states from ``values``."""
-        scopes = [(self._name(app_name), State.APP_PREFIX), (self._name(app_name, user_id), State.USER_PREFIX)]
+        scopes = [
+            (self._name(app_name), State.APP_PREFIX),
+            (self._name(app_name, user_id), State.USER_PREFIX),
+        ]
 
         def beside() -> Sequence[Saving]:
             savings = []
@@ -236,30 +282,56 @@ def _client_at(uri: str) -> Hawser:
     scheme, separator, rest = uri.partition("://")
     hosts, _, namespace = rest.partition("/")
     if not separator or "@" in rest or "?" in rest:
-        raise Invalid("the session service URI must be hawser://HOST:PORT/NAMESPACE; pass a token in $HAWSER_TOKEN")
+        raise Invalid(
+            "the session service URI must be hawser://HOST:PORT/NAMESPACE; pass a token in $HAWSER_TOKEN"
+        )
     protocol = "https" if scheme in ("hawsers", "https") else "http"
-    return Hawser(",".join(f"{protocol}://{host}" for host in hosts.split(",") if host), namespace=namespace.strip("/"))
+    return Hawser(
+        ",".join(f"{protocol}://{host}" for host in hosts.split(",") if host),
+        namespace=namespace.strip("/"),
+    )
 
 
 def _event(line: bytes) -> Event:
     """Parse a stored event. Pydantic's JSON parser rejects lone surrogates."""
-    return Event.model_validate(json.loads(line)) if b"\\ud" in line else Event.model_validate_json(line)
+    return (
+        Event.model_validate(json.loads(line))
+        if b"\\ud" in line
+        else Event.model_validate_json(line)
+    )
 
 
 def _without_prefix(values: Values, prefix: str) -> Values:
     """Return the values of one scope, without the prefix in their keys. An empty prefix selects the session's scope."""
     if prefix:
-        return {key.removeprefix(prefix): value for key, value in values.items() if key.startswith(prefix)}
+        return {
+            key.removeprefix(prefix): value
+            for key, value in values.items()
+            if key.startswith(prefix)
+        }
     others = (State.APP_PREFIX, State.USER_PREFIX, State.TEMP_PREFIX)
     return {key: value for key, value in values.items() if not key.startswith(others)}
 
 
-def _session(app_name: str, user_id: str, session_id: str, head: Head, states: dict[str, bytes], shared: Sequence[str]) -> Session:
+def _session(
+    app_name: str,
+    user_id: str,
+    session_id: str,
+    head: Head,
+    states: dict[str, bytes],
+    shared: Sequence[str],
+) -> Session:
     """Return a session without events. ``shared`` names the agents with the states of the app and of the user."""
     state = head["state"]
     for name, prefix in zip(shared, (State.APP_PREFIX, State.USER_PREFIX), strict=True):
         state |= {prefix + key: value for key, value in json.loads(states.get(name, b"{}")).items()}
-    return Session(app_name=app_name, user_id=user_id, id=session_id, state=state, last_update_time=head["updated"])
+    return Session(
+        app_name=app_name,
+        user_id=user_id,
+        id=session_id,
+        state=state,
+        last_update_time=head["updated"],
+    )
 
 
 def _wanted(lines: list[bytes], config: GetSessionConfig | None) -> list[bytes]:
@@ -275,6 +347,10 @@ def _is_stale(session: Session, version: int, head: Head, events: list[bytes]) -
     """Report whether the stored session has events that ``session`` lacks."""
     if compat.version_of(session) is not None:
         return compat.version_of(session) != str(version)
-    if head["updated"] <= session.last_update_time:  # the session was created by hand, or by another service
+    if (
+        head["updated"] <= session.last_update_time
+    ):  # the session was created by hand, or by another service
         return False
-    return [json.loads(line)["id"] for line in events[-1:]] != [event.id for event in session.events[-1:]]
+    return [json.loads(line)["id"] for line in events[-1:]] != [
+        event.id for event in session.events[-1:]
+    ]

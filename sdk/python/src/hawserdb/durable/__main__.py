@@ -44,50 +44,101 @@ def main() -> None:
 def parser() -> argparse.ArgumentParser:
     """Return the parser of the command line."""
     root = argparse.ArgumentParser(
-        prog="python -m hawserdb.durable", description="Execute and manage durable runs on the cluster at $HAWSER_URL."
+        prog="python -m hawserdb.durable",
+        description="Execute and manage durable runs on the cluster at $HAWSER_URL.",
     )
     commands = root.add_subparsers(dest="command", required=True)
-    worker = commands.add_parser("work", help="execute the runs of a module's workflows, including runs whose process died")
-    worker.add_argument("--threads", type=int, default=8, help="maximum number of concurrent runs (default: %(default)s)")
-    worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
-    worker.add_argument(
-        "--grace", type=float, default=GRACE, help="seconds to let running steps finish after SIGTERM (default: 60)"
+    worker = commands.add_parser(
+        "work", help="execute the runs of a module's workflows, including runs whose process died"
     )
-    checker = commands.add_parser("check", help="replay unfinished runs against a module's code, without calling steps or writing")
+    worker.add_argument(
+        "--threads",
+        type=int,
+        default=8,
+        help="maximum number of concurrent runs (default: %(default)s)",
+    )
+    worker.add_argument(
+        "--ttl",
+        type=float,
+        default=TTL,
+        help="seconds after which a dead process loses its runs (default: 3)",
+    )
+    worker.add_argument(
+        "--grace",
+        type=float,
+        default=GRACE,
+        help="seconds to let running steps finish after SIGTERM (default: 60)",
+    )
+    checker = commands.add_parser(
+        "check",
+        help="replay unfinished runs against a module's code, without calling steps or writing",
+    )
     for command in (worker, checker):
         command.add_argument("module", help="the module to import, named as for python -m")
-        command.add_argument("--loop-per-run", action="store_true", help="give each async run its own event loop")
+        command.add_argument(
+            "--loop-per-run", action="store_true", help="give each async run its own event loop"
+        )
     listing = commands.add_parser("list", help="list unfinished runs and their open questions")
-    listing.add_argument("prefix", nargs="?", default="", help="list only runs whose ids start with these path segments")
-    listing.add_argument("--all", action="store_true", help="include runs that are done or cancelled")
-    listing.add_argument("--tag", action="append", help="list only runs with this tag, newest first; can be repeated")
+    listing.add_argument(
+        "prefix",
+        nargs="?",
+        default="",
+        help="list only runs whose ids start with these path segments",
+    )
+    listing.add_argument(
+        "--all", action="store_true", help="include runs that are done or cancelled"
+    )
+    listing.add_argument(
+        "--tag", action="append", help="list only runs with this tag, newest first; can be repeated"
+    )
     listing.add_argument("--state", choices=STATES, help="list only runs in this state")
-    status = commands.add_parser("status", help="show the state of a run and what it is waiting for")
-    result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
+    status = commands.add_parser(
+        "status", help="show the state of a run and what it is waiting for"
+    )
+    result = commands.add_parser(
+        "result", help="wait until a run is done, and print its result as JSON"
+    )
     result.add_argument("--timeout", type=float, help="maximum time to wait, in seconds")
     answer = commands.add_parser("answer", help="answer an open question of a run")
     send = commands.add_parser("send", help="send a message to a run")
     for command in (status, result, answer, send):
         command.add_argument("run", help="the run id")
     answer.add_argument("answer", help="a string, or JSON with --json")
-    answer.add_argument("--question", default="", help="the question or its first words; required if several are open")
+    answer.add_argument(
+        "--question",
+        default="",
+        help="the question or its first words; required if several are open",
+    )
     answer.add_argument("--json", action="store_true", help="parse the answer as JSON")
     send.add_argument("message", help="a string, or JSON with --json")
     send.add_argument("--json", action="store_true", help="parse the message as JSON")
-    retry = commands.add_parser("retry", help="retry a failed run, or all failed runs under a prefix")
-    cancel = commands.add_parser("cancel", help="permanently cancel a run, or all runs under a prefix")
+    retry = commands.add_parser(
+        "retry", help="retry a failed run, or all failed runs under a prefix"
+    )
+    cancel = commands.add_parser(
+        "cancel", help="permanently cancel a run, or all runs under a prefix"
+    )
     cancel.add_argument("--reason", default="", help="a reason to show in the run's status")
     for command in (retry, cancel):
         target = command.add_mutually_exclusive_group(required=True)
         target.add_argument("run", nargs="?", help="the run id")
-        target.add_argument("--prefix", help="select runs whose ids start with these path segments, and print each id")
+        target.add_argument(
+            "--prefix",
+            help="select runs whose ids start with these path segments, and print each id",
+        )
     return root
 
 
 def run(arguments: argparse.Namespace) -> None:
     """Run the command that the arguments name."""
     if arguments.command == "work":
-        work(arguments.module, arguments.threads, arguments.ttl, arguments.grace, arguments.loop_per_run)
+        work(
+            arguments.module,
+            arguments.threads,
+            arguments.ttl,
+            arguments.grace,
+            arguments.loop_per_run,
+        )
     elif arguments.command == "check":
         check_deploy(arguments.module, loop_per_run=arguments.loop_per_run)
     elif arguments.command == "list":
@@ -100,15 +151,25 @@ def run(arguments: argparse.Namespace) -> None:
             json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n"
         )  # print the stored JSON, without restoring its types
     elif arguments.command == "answer":
-        control.answer(arguments.run, value_of(arguments.answer, "answer", is_json=arguments.json), question=arguments.question)
+        control.answer(
+            arguments.run,
+            value_of(arguments.answer, "answer", is_json=arguments.json),
+            question=arguments.question,
+        )
     elif arguments.command == "send":
         control.send(arguments.run, value_of(arguments.message, "message", is_json=arguments.json))
     elif arguments.command == "retry" and arguments.run is None:
-        report(control.retry_each(arguments.prefix, Hawser()), f"no failed runs under {arguments.prefix!r}")
+        report(
+            control.retry_each(arguments.prefix, Hawser()),
+            f"no failed runs under {arguments.prefix!r}",
+        )
     elif arguments.command == "retry":
         control.retry(arguments.run)
     elif arguments.run is None:
-        report(control.cancel_each(arguments.prefix, arguments.reason, Hawser()), f"no active runs under {arguments.prefix!r}")
+        report(
+            control.cancel_each(arguments.prefix, arguments.reason, Hawser()),
+            f"no active runs under {arguments.prefix!r}",
+        )
     else:
         control.cancel(arguments.run, reason=arguments.reason)
 
@@ -149,7 +210,9 @@ def check_deploy(module: str, *, loop_per_run: bool) -> None:
         sys.exit(1)
 
 
-def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_run: bool = False) -> None:
+def work(
+    module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_run: bool = False
+) -> None:
     """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
         sys.exit(f"--threads must be at least 1, not {threads}")
@@ -157,7 +220,15 @@ def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_r
     found = load(module)
     for workflow in found.values():
         workflow._loop_per_run |= any(name in workflow._names for name in restarter.isolated)
-    worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)
+    worker = Worker(
+        Hawser(),
+        found,
+        threads,
+        ttl,
+        grace=grace,
+        loop_per_run=loop_per_run,
+        signal_delay=SIGNAL_DELAY,
+    )
     run_until_signal(worker, f"working on {', '.join(found)}", restarter)
     if worker.has_left_threads:  # a normal exit would wait for the abandoned threads
         sys.stdout.flush()
@@ -169,7 +240,15 @@ def show(prefix: str, ended: bool, state: str | None, tags: list[str] | None = N
     """Print a line for each run, and one for each of its questions."""
     for run in inspection.list(prefix, ended=ended or state in ("done", "cancelled"), tags=tags):
         if state in (None, run.state):
-            write("\n    ".join([f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}", *run._asked()]) + "\n")
+            write(
+                "\n    ".join(
+                    [
+                        f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}",
+                        *run._asked(),
+                    ]
+                )
+                + "\n"
+            )
 
 
 class Terminal(logging.StreamHandler):  # type: ignore[type-arg]
@@ -189,7 +268,11 @@ def for_stream(stream: TextIO, text: str) -> str:
     """Return the text for a stream. A terminal gets control characters as escapes, because a model may have written the text."""
     if not stream.isatty():
         return text
-    obeyed = {c for c in text if c not in "\n\t\u200c\u200d" and unicodedata.category(c) in ("Cc", "Cf", "Zl", "Zp")}
+    obeyed = {
+        c
+        for c in text
+        if c not in "\n\t\u200c\u200d" and unicodedata.category(c) in ("Cc", "Cf", "Zl", "Zp")
+    }
     return text.translate({ord(c): c.encode("unicode_escape").decode() for c in obeyed})
 
 

@@ -47,9 +47,16 @@ class Launcher:
             for thread in due:
                 try:
                     self._start(thread)
-                except (RuntimeError, MemoryError) as error:  # the thread stays pending for the next round
+                except (
+                    RuntimeError,
+                    MemoryError,
+                ) as error:  # the thread stays pending for the next round
                     if not has_warned:
-                        log.warning("cannot start the thread %r, retrying; check the process's limits: %r", thread.name, error)
+                        log.warning(
+                            "cannot start the thread %r, retrying; check the process's limits: %r",
+                            thread.name,
+                            error,
+                        )
                     has_warned = True
 
     def _start(self, thread: threading.Thread) -> None:

@@ -17,7 +17,9 @@ from .claim import MAX_PAUSE
 from .journal import OPEN, PREFIX, Journal, is_retried
 from .limit import DEFINED, QUEUED, RATE_WAIT, limit_labels
 
-BY_WORKER = "limit_by_worker"  # the field of a run that a worker has queued again with its own limit
+BY_WORKER = (
+    "limit_by_worker"  # the field of a run that a worker has queued again with its own limit
+)
 RESERVE = 0.5  # seconds before a start at which a retry asks for it; the cluster reserves starts a second ahead
 
 
@@ -46,12 +48,20 @@ def admit(grant: Grant, journal: Journal, fields: Mapping[str, Any]) -> bool:
 
 def _is_counted(grant: Grant, journal: Journal, *, was_requeued: bool) -> bool:
     """Make the cluster count a claim under the limit in the journal, and report whether that limit allows it."""
-    granted, wanted = grant.version.labels, limit_labels(journal.about, is_retried=is_retried(journal.questions))
+    granted, wanted = (
+        grant.version.labels,
+        limit_labels(journal.about, is_retried=is_retried(journal.questions)),
+    )
     changed = {name for name in (LIMIT, CONCURRENCY, RATE) if granted.get(name) != wanted.get(name)}
     if grant.admission == ADMITTED and not changed:
         return True
     # A worker of 0.3.0 uses up the start of a retry, removes the rate, and queues the run again.
-    is_paid = was_requeued and changed == {RATE} and "starts" in journal.about and not granted.keys() & {RATE, DEFINITION}
+    is_paid = (
+        was_requeued
+        and changed == {RATE}
+        and "starts" in journal.about
+        and not granted.keys() & {RATE, DEFINITION}
+    )
     if is_paid and _ask(journal, default=True):
         return True
     journal.about[BY_WORKER] = True
@@ -85,7 +95,9 @@ class Starts:
         except HawserError as error:
             if not isinstance(error, Fenced | OwnershipLost) and error.code != "wrong_generation":
                 raise
-            return journal.clock() + MAX_PAUSE  # by then this process has claimed the run again, or has given it up
+            return (
+                journal.clock() + MAX_PAUSE
+            )  # by then this process has claimed the run again, or has given it up
         if is_granted:
             concurrent.futures.wait([claim.over], seconds)
             return None

@@ -29,7 +29,11 @@ async def status_async(id: str, *, hawser: AnyHawser = None) -> RunStatus:  # no
 
 
 async def list_async(
-    prefix: str = "", *, ended: bool = False, tags: Iterable[str] | None = None, hawser: AnyHawser = None
+    prefix: str = "",
+    *,
+    ended: bool = False,
+    tags: Iterable[str] | None = None,
+    hawser: AnyHawser = None,
 ) -> AsyncIterator[RunStatus]:
     """List runs, with ``async for``. See :func:`durable.list` for parameters."""
     runs = inspection.list(prefix, ended=ended, tags=tags, hawser=sync_client(hawser))
@@ -39,12 +43,18 @@ async def list_async(
 
 async def result_async(id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> Any:  # noqa: A002
     """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors."""
-    return await _poll(inspection.await_result(id, timeout, sync_client(hawser), waits_for_again=False))
+    return await _poll(
+        inspection.await_result(id, timeout, sync_client(hawser), waits_for_again=False)
+    )
 
 
-async def answer_async(id: str, value: Any, *, question: str = "", hawser: AnyHawser = None) -> None:  # noqa: A002
+async def answer_async(
+    id: str, value: Any, *, question: str = "", hawser: AnyHawser = None  # noqa: A002
+) -> None:  # noqa: A002, RUF100
     """Answer one question of a run. See :func:`durable.answer` for parameters and errors."""
-    await await_thread(lambda _: control.answer(id, value, question=question, hawser=sync_client(hawser)))
+    await await_thread(
+        lambda _: control.answer(id, value, question=question, hawser=sync_client(hawser))
+    )
 
 
 async def send_async(id: str, value: Any, *, hawser: AnyHawser = None) -> None:  # noqa: A002
@@ -69,4 +79,6 @@ async def retry_all_async(prefix: str, *, hawser: AnyHawser = None) -> list[str]
 
 async def cancel_all_async(prefix: str, *, reason: str = "", hawser: AnyHawser = None) -> list[str]:
     """Cancel all runs below a prefix. See :func:`durable.cancel_all` for parameters, result and errors."""
-    return await await_thread(lambda _: control.cancel_all(prefix, reason=reason, hawser=sync_client(hawser)))
+    return await await_thread(
+        lambda _: control.cancel_all(prefix, reason=reason, hawser=sync_client(hawser))
+    )

@@ -28,7 +28,9 @@ def reached(execution: Execution, question: str, data: Any, choices: list[Any]) 
     journal, question_id = execution.journal, _id_of(question)
     with journal.changing:
         if _progress(execution, question_id) == UNCONFIRMED:
-            execution.unannounced[question_id] = _encode(execution, QUESTION, question, choices=choices, data=data)
+            execution.unannounced[question_id] = _encode(
+                execution, QUESTION, question, choices=choices, data=data
+            )
         if is_answered(journal, question):
             _announce(execution, question)
 
@@ -42,8 +44,12 @@ def settle(execution: Execution) -> None:
     withdrawn = {
         question_id
         for question_id in journal.about.get(ANNOUNCED, {})
-        if question_id not in questions  # or a crash may have left its chunk, and the new code does not reach it
-        or (_progress(execution, question_id) == UNCONFIRMED and is_answered(journal, questions[question_id]))
+        if question_id
+        not in questions  # or a crash may have left its chunk, and the new code does not reach it
+        or (
+            _progress(execution, question_id) == UNCONFIRMED
+            and is_answered(journal, questions[question_id])
+        )
     }
     if changed := sorted(withdrawn | execution.unannounced.keys()):
         for question_id in changed:
@@ -65,8 +71,14 @@ def _id_of(question: str) -> str:
 
 def _progress(execution: Execution, question_id: str) -> str:
     """Return the last announcement of a question that is stored or queued."""
-    queued = [kind for _, other, kind in stream_of(execution.journal).announcing if other == question_id]
-    return queued[-1] if queued else str(execution.journal.about.get(ANNOUNCED, {}).get(question_id, UNCONFIRMED))
+    queued = [
+        kind for _, other, kind in stream_of(execution.journal).announcing if other == question_id
+    ]
+    return (
+        queued[-1]
+        if queued
+        else str(execution.journal.about.get(ANNOUNCED, {}).get(question_id, UNCONFIRMED))
+    )
 
 
 def _announce(execution: Execution, question: str) -> None:
@@ -80,7 +92,10 @@ def _announce(execution: Execution, question: str) -> None:
     if chunk := execution.unannounced.pop(question_id, None):
         queue(QUESTION, chunk)
     if is_answered(journal, question) and _progress(execution, question_id) == QUESTION:
-        queue(ANSWER, _encode(execution, ANSWER, question, answer=journal.questions[question]["answer"]))
+        queue(
+            ANSWER,
+            _encode(execution, ANSWER, question, answer=journal.questions[question]["answer"]),
+        )
 
 
 def _encode(execution: Execution, kind: str, question: str, **fields: Any) -> bytes:

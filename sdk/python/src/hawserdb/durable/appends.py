@@ -46,7 +46,10 @@ class Document:
     def replace(self, start: int, parts: Sequence[bytes]) -> None:
         """Replace all parts from the index ``start`` on."""
         first = start
-        while start < min(len(self._parts), first + len(parts)) and self._parts[start] == parts[start - first]:
+        while (
+            start < min(len(self._parts), first + len(parts))
+            and self._parts[start] == parts[start - first]
+        ):
             start += 1
         del self._parts[start:], self._offsets[start + 1 :], self._hashes[start + 1 :]
         self.unchanged = min(self.unchanged, self.size)
@@ -85,13 +88,22 @@ class Appender:
         self._chain: list[_Link] = []
         self._is_supported = True  # false if the nodes are too old to accept appends
 
-    def save(self, agent: Agent, state: Document, labels: Mapping[str, str], messages: Messages) -> None:
+    def save(
+        self, agent: Agent, state: Document, labels: Mapping[str, str], messages: Messages
+    ) -> None:
         """Save a document as the next version. The errors are those of :meth:`Agent.save`."""
         chain = self._chain
-        if self._is_supported and chain and chain[-1].number == agent.head and not (messages.send or agent._lost):
+        if (
+            self._is_supported
+            and chain
+            and chain[-1].number == agent.head
+            and not (messages.send or agent._lost)
+        ):
             chain[-1].shared = state.unchanged
             # If most bytes have moved, the node finds a smaller delta in the whole state.
-            while 2 * state.unchanged >= chain[-1].size and state.size - state.unchanged <= MAX_TAIL:
+            while (
+                2 * state.unchanged >= chain[-1].size and state.size - state.unchanged <= MAX_TAIL
+            ):
                 base, keep, level = self._choose_base(state.size)
                 if self._append(agent, state, chain[base], keep, labels, messages):
                     chain[base].shared = keep
@@ -99,7 +111,9 @@ class Appender:
                     return self._add(agent.head, state, level)
                 if base == len(chain) - 1 or not self._is_supported:
                     break
-                del chain[:-1]  # retention has removed the base, and probably the versions before it
+                del chain[
+                    :-1
+                ]  # retention has removed the base, and probably the versions before it
                 chain[0].level = FINAL
         agent._save_encoded(state.read(), _state.JSON, labels=labels, messages=messages)
         chain.clear()
@@ -118,12 +132,22 @@ class Appender:
             while chain[older].level == level:  # the first link is final
                 older -= 1
                 shared = min(shared, chain[older].shared)
-            if size - shared > MAX_TAIL or (base - older < FAN_IN - 1 and size - shared < MAX_MERGED):
+            if size - shared > MAX_TAIL or (
+                base - older < FAN_IN - 1 and size - shared < MAX_MERGED
+            ):
                 return base, keep, level
             base, keep, level = older, shared, level + 1
         return base, keep, FINAL
 
-    def _append(self, agent: Agent, state: Document, base: _Link, keep: int, labels: Mapping[str, str], messages: Messages) -> bool:
+    def _append(
+        self,
+        agent: Agent,
+        state: Document,
+        base: _Link,
+        keep: int,
+        labels: Mapping[str, str],
+        messages: Messages,
+    ) -> bool:
         """Send an append. Return False if the node needs another base or the whole state."""
         tail = state.read(keep)
         query = {"base": str(base.number), "base_size": str(base.size), "keep": str(keep)}

@@ -48,10 +48,18 @@ class Scheduler:
     def __init__(self, execution: Execution) -> None:
         self.execution = execution
         self.working: dict[asyncio.Task[None], AsyncStep] = {}
-        self.undelivered: dict[str, None] = {}  # steps whose outcome this execution has recorded, in order
-        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()  # tasks whose cancellation was deferred
-        self._queue: collections.deque[Future[None]] = collections.deque()  # waiters for delivery; the first has its turn
-        self._receiver: asyncio.Task[Any] | None = None  # the task that received the latest delivery
+        self.undelivered: dict[
+            str, None
+        ] = {}  # steps whose outcome this execution has recorded, in order
+        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = (
+            weakref.WeakSet()
+        )  # tasks whose cancellation was deferred
+        self._queue: collections.deque[Future[None]] = (
+            collections.deque()
+        )  # waiters for delivery; the first has its turn
+        self._receiver: asyncio.Task[Any] | None = (
+            None  # the task that received the latest delivery
+        )
         self._reporters: dict[Scope, IdleReporter] = {}
 
     def report_idle(self, scope: Scope) -> None:
@@ -65,7 +73,11 @@ class Scheduler:
 
     async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
         """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
-        if self._receiver and self._receiver is asyncio.current_task() and len(self.execution.running) == 1:
+        if (
+            self._receiver
+            and self._receiver is asyncio.current_task()
+            and len(self.execution.running) == 1
+        ):
             self._remove(self._queue[0])  # no other branch can react
         self._queue.append(ticket := Future[None]())
         try:
@@ -118,7 +130,9 @@ class AsyncStep(Step):
         self._scheduler = scheduler
         super().__init__(scheduler.execution, call)
         self._parent = inside.get() if self._outer else None
-        self.waiter: asyncio.Future[None] | None = None  # the future that the caller awaits while the step runs
+        self.waiter: asyncio.Future[None] | None = (
+            None  # the future that the caller awaits while the step runs
+        )
         self._call_task: asyncio.Task[Ended] | None = None
         self._is_on_thread = False
         self._defers = False  # whether the step defers a cancellation
@@ -136,11 +150,15 @@ class AsyncStep(Step):
                 tasks.enter(task)
                 self._scheduler.working[task] = self
                 task.add_done_callback(self._forget)
-                self.waiter = asyncio.shield(task)  # the task records how the step ends, even if the caller is cancelled
+                self.waiter = asyncio.shield(
+                    task
+                )  # the task records how the step ends, even if the caller is cancelled
                 await self.waiter
             await self._deliver()
         except Unwound:
-            await self._scheduler.await_delivery(self._wait)  # other branches register their cleanup first
+            await self._scheduler.await_delivery(
+                self._wait
+            )  # other branches register their cleanup first
             raise
         except asyncio.CancelledError as error:
             self.cancel()
@@ -180,7 +198,10 @@ class AsyncStep(Step):
 
     async def _await_command(self, woken: Future[None]) -> None:
         self._scheduler.report_idle(self._scope)
-        is_timed = self._state.record.keys() & {"cancelled", "at"}  # the timers around the caller determine its end
+        is_timed = self._state.record.keys() & {
+            "cancelled",
+            "at",
+        }  # the timers around the caller determine its end
         if self._command is None:
             with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
                 await self._wait(woken, None)
@@ -216,13 +237,17 @@ class AsyncStep(Step):
 
     async def _idle(self, seconds: float | None, until: Future[None]) -> None:
         timers = self._execution.timers
-        if not self._outer and (moment := timers.resume(self._execution.clock())):  # after a suspension, or skipped time
+        if not self._outer and (
+            moment := timers.resume(self._execution.clock())
+        ):  # after a suspension, or skipped time
             await self._advance_clock(moment)
         await self._wait(until, seconds)
         settled = 0
         while not self._outer and timers.fired != settled:
             settled = timers.fired
-            await self._settle()  # a fired timer wakes no suspended run, so the workflow must react to it first
+            await (
+                self._settle()
+            )  # a fired timer wakes no suspended run, so the workflow must react to it first
 
     def _blocks_other_branches(self) -> bool:
         return False
@@ -238,7 +263,9 @@ class AsyncStep(Step):
         if task not in self._scheduler.deferred:
             return False
         self._scheduler.deferred.remove(task)
-        return not hasattr(task, "cancelling") or task.cancelling() > 0  # Python 3.10 cannot withdraw a cancellation
+        return (
+            not hasattr(task, "cancelling") or task.cancelling() > 0
+        )  # Python 3.10 cannot withdraw a cancellation
 
     async def _deliver(self) -> None:
         """Wait until the workflow may see the outcome, and record that it has."""
@@ -250,7 +277,11 @@ class AsyncStep(Step):
             self._scheduler.deferred.add(task)
         stamp, is_new = self._stamp(), self._state.is_undelivered and self._state.moves_to_end
         with self._journal.changing:
-            past = self._execution.timers.take_past() if stamp and is_new and self._journal.format >= 3 else {}
+            past = (
+                self._execution.timers.take_past()
+                if stamp and is_new and self._journal.format >= 3
+                else {}
+            )
             self._feed(events.Seen(stamp | past))
             if is_new:
                 del self._scheduler.undelivered[self.key]
@@ -270,10 +301,16 @@ class AsyncStep(Step):
         if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
             return  # the end of an execution cancels its branches, but lets their steps finish
         is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
-        if execution.is_caller_leaving():  # as at Ctrl-C: the next execution continues the step, and keeps its child
+        if (
+            execution.is_caller_leaving()
+        ):  # as at Ctrl-C: the next execution continues the step, and keeps its child
             execution.is_stopped, is_recorded, child = True, False, None
         with self._journal.changing:
-            self._feed(events.Cancelled(self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)))
+            self._feed(
+                events.Cancelled(
+                    self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)
+                )
+            )
             if self._call.kind is Kind.RECEIVE:
                 execution.mailbox.wake(MESSAGES)  # its message may be back in the inbox
         self.interrupt()
@@ -294,12 +331,18 @@ class AsyncStep(Step):
             task.cancel()
         if not task.done():
             return late
-        was_stopped = self._is_cancelled and (task.cancelled() or not isinstance(task.result()[1], Exception | None))
+        was_stopped = self._is_cancelled and (
+            task.cancelled() or not isinstance(task.result()[1], Exception | None)
+        )
         return None if was_stopped and not self.policy.once else task.result()
 
     async def _await_call(self, late: Future[Ended]) -> Ended:
         """Await the function. If it runs on a thread that may time out, ``late`` receives its outcome."""
-        ended = self._plain_call() if inspect.iscoroutinefunction(self._call.function) else await self._call_on_thread(late)
+        ended = (
+            self._plain_call()
+            if inspect.iscoroutinefunction(self._call.function)
+            else await self._call_on_thread(late)
+        )
         if not inspect.isawaitable(ended[0]):
             return ended
         if self._is_cancelled and self.is_interruptible() and inspect.iscoroutine(ended[0]):

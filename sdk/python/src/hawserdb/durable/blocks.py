@@ -54,7 +54,9 @@ class Guest:
     """A tenant, and the thread that waits for its outcome."""
 
     tenant: Tenant
-    outcome: Future[Any]  # cancelled before the tenant has begun, it sends the tenant to a loop of its own
+    outcome: Future[
+        Any
+    ]  # cancelled before the tenant has begun, it sends the tenant to a loop of its own
     count_wait: Counter | None = field(default_factory=run_counter.get)
     lag: float = 0.0  # seconds for which other code has blocked the tenant
     is_parked: bool = False
@@ -69,12 +71,23 @@ class BlockMonitor:
         self._changed = threading.Condition()  # guards _guests
         self._guests: set[Guest] = set()
         self._is_blocked = False
-        self._needed: set[str] = set()  # the runs that the block waits for; their descendants count too
+        self._needed: set[str] = (
+            set()
+        )  # the runs that the block waits for; their descendants count too
         self._replayed: dict[str, None] = {}
-        self._waited = self._outside = 0  # polls for which the block has waited for runs, and has been outside of steps
-        self._logged: dict[str, tuple[float, bool]] = {}  # when each workflow was last logged, and whether with a stack
+        self._waited = self._outside = (
+            0  # polls for which the block has waited for runs, and has been outside of steps
+        )
+        self._logged: dict[
+            str, tuple[float, bool]
+        ] = {}  # when each workflow was last logged, and whether with a stack
         loop.after_block = self._log
-        threading.Thread(target=contextvars.Context().run, args=(self._run,), name="hawserdb loop monitor", daemon=True).start()
+        threading.Thread(
+            target=contextvars.Context().run,
+            args=(self._run,),
+            name="hawserdb loop monitor",
+            daemon=True,
+        ).start()
 
     @contextlib.contextmanager
     def hosting(self, tenant: Tenant, outcome: Future[Any]) -> Iterator[Guest]:
@@ -105,7 +118,11 @@ class BlockMonitor:
                 self._changed.wait_for(lambda: self._guests or self._is_blocked)
             is_silent, call = self.loop.ping(), self.loop.call
             polls = polls + 1 if is_silent and turn == self.loop.turn else 0
-            turn, elapsed, polled_at = self.loop.turn, time.monotonic() - polled_at, time.monotonic()
+            turn, elapsed, polled_at = (
+                self.loop.turn,
+                time.monotonic() - polled_at,
+                time.monotonic(),
+            )
             self._update(call, elapsed if polls else 0, is_blocked=polls * POLL >= BLOCK)
             threading.Event().wait(POLL)  # a program's tests may have replaced time.sleep
 
@@ -126,7 +143,11 @@ class BlockMonitor:
         if before != (self._is_blocked, bool(self._needed)):
             for on_change in block_listeners.copy():
                 on_change()
-        if is_blocked and (frame := sys._current_frames().get(self.loop.thread.ident or 0)) and call is self.loop.call:
+        if (
+            is_blocked
+            and (frame := sys._current_frames().get(self.loop.thread.ident or 0))
+            and call is self.loop.call
+        ):
             self._log(call, frame)
         if call and self._outside == round(DEADLOCK / POLL) and deadlock_listeners:
             self._give_up(call)
@@ -137,22 +158,34 @@ class BlockMonitor:
         return [
             wait
             for wait in awaited_runs.copy()
-            if wait.thread is self.loop.thread or (wait.thread and attempt and wait.context.get(inside) is attempt)
+            if wait.thread is self.loop.thread
+            or (wait.thread and attempt and wait.context.get(inside) is attempt)
         ]
 
     def _evict(self, guest: Guest, waits: list[Awaited]) -> None:
         """Send a run to a loop of its own. A coroutine cannot change loops, so a run that has begun is replayed."""
         tenant = guest.tenant
-        if guest.outcome.cancel() or guest.outcome.done() or guest.is_released or self._waited * POLL < REPLAY_AFTER:
+        if (
+            guest.outcome.cancel()
+            or guest.outcome.done()
+            or guest.is_released
+            or self._waited * POLL < REPLAY_AFTER
+        ):
             return
-        if any("began" in record and "once" in record for record in tenant.execution.journal.steps().values()):
+        if any(
+            "began" in record and "once" in record
+            for record in tenant.execution.journal.steps().values()
+        ):
             for wait in waits:
                 wait.refuse(
                     f"this call blocks the event loop on which run {tenant.run_id!r} is in a step that must not be repeated, "
                     "so it would never return; await the result instead, or set loop_per_run=True for the calling workflow"
                 )
             return
-        log.warning("replaying run %r on a loop of its own, because the code that blocks its loop waits for it", tenant.run_id)
+        log.warning(
+            "replaying run %r on a loop of its own, because the code that blocks its loop waits for it",
+            tenant.run_id,
+        )
         self._replayed[tenant.run_id] = None
         if len(self._replayed) > MAX_REPLAYED:
             del self._replayed[next(iter(self._replayed))]
@@ -168,7 +201,9 @@ class BlockMonitor:
 
     def _log(self, call: Call | None, frame: FrameType | None = None) -> None:
         """Log a block. There is no frame after a block has ended; the monitor misses a block that holds the interpreter lock."""
-        if self.loop.thread is threading.main_thread() and len(self._guests) < 2:  # a script that delays no other run
+        if (
+            self.loop.thread is threading.main_thread() and len(self._guests) < 2
+        ):  # a script that delays no other run
             return
         workflow = call.tenant.workflow if call else ""
         last, had_stack = self._logged.get(workflow, (-math.inf, False))
@@ -178,8 +213,12 @@ class BlockMonitor:
         log.warning(
             "%s, which delays other runs; use await asyncio.to_thread(...) there, "
             "or set loop_per_run=True if runs share no async client%s",
-            f"workflow {workflow!r} blocks the event loop in run {call.tenant.run_id!r}" if call else "the event loop is blocked",
-            f". The loop's stack:\n{''.join(traceback.format_stack(frame)).rstrip()}" if frame else "",
+            f"workflow {workflow!r} blocks the event loop in run {call.tenant.run_id!r}"
+            if call
+            else "the event loop is blocked",
+            f". The loop's stack:\n{''.join(traceback.format_stack(frame)).rstrip()}"
+            if frame
+            else "",
         )
 
 

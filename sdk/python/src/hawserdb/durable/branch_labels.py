@@ -47,7 +47,9 @@ class BranchLabels:
         self._running = {MAIN}
         self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
         self._serials = itertools.count()
-        self._first_callers: dict[Hashable, str] = {}  # by the identity of each call in an unnumbered branch
+        self._first_callers: dict[
+            Hashable, str
+        ] = {}  # by the identity of each call in an unnumbered branch
 
     def __contains__(self, label: object) -> bool:
         """Report whether the program has started a branch, and the branch has not ended."""

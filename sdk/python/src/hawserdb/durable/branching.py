@@ -29,13 +29,29 @@ from .tasks import branch_of_caller
 if TYPE_CHECKING:
     from .run import Run
 
-active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
+active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar(
+    "hawserdb active run", default=None
+)
 """The run that the caller belongs to."""
-_submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
+_submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar(
+    "hawserdb submitter", default=None
+)
 
-_TASK_STARTERS = ("create_task", "ensure_future", "_ensure_future")  # functions of asyncio.tasks, like the next ones
-_UNORDERED = ("as_completed", "__init__", "wait", "<setcomp>")  # they start tasks in the order of a set
-_DRIVER_TASKS = ("Step.work", "AsyncStep._await_call")  # each step has these tasks, which are not branches
+_TASK_STARTERS = (
+    "create_task",
+    "ensure_future",
+    "_ensure_future",
+)  # functions of asyncio.tasks, like the next ones
+_UNORDERED = (
+    "as_completed",
+    "__init__",
+    "wait",
+    "<setcomp>",
+)  # they start tasks in the order of a set
+_DRIVER_TASKS = (
+    "Step.work",
+    "AsyncStep._await_call",
+)  # each step has these tasks, which are not branches
 
 _original_as_completed: Callable[..., Any] = asyncio.as_completed
 _original_futures_as_completed: Callable[..., Any] = concurrent.futures.as_completed
@@ -86,9 +102,15 @@ def _scope_in(context: contextvars.Context | None) -> Attempt | Execution | None
 def _parent_in(context: contextvars.Context | None) -> _Parent | None:
     """Return the caller's branch, unless that has no position or belongs to no running scope."""
     scope = _scope_in(context)
-    if not scope or scope.branch is None or (scope.labels.unordered and task_or_thread() in scope.labels.unordered):
+    if (
+        not scope
+        or scope.branch is None
+        or (scope.labels.unordered and task_or_thread() in scope.labels.unordered)
+    ):
         return None
-    label = MAIN if branch_of_caller() == scope.branch else scope.labels.by_caller.get(task_or_thread())
+    label = (
+        MAIN if branch_of_caller() == scope.branch else scope.labels.by_caller.get(task_or_thread())
+    )
     return None if label is None else _Parent(scope.labels, label)
 
 
@@ -99,18 +121,28 @@ def wrap_create_task(loop_class: Any) -> None:
 
     @functools.wraps(create_task)
     def create_task_in_run(loop: Any, coro: Any, *args: Any, **kwargs: Any) -> Any:
-        parent = None if getattr(coro, "__qualname__", "") in _DRIVER_TASKS else _parent_in(context_of_run())
+        parent = (
+            None
+            if getattr(coro, "__qualname__", "") in _DRIVER_TASKS
+            else _parent_in(context_of_run())
+        )
         if not parent:
             return create_task(loop, coro, *args, **kwargs)
         starter = _asyncio_function_in(sys._getframe(1))
         is_ordered = starter not in _UNORDERED
         # From Python 3.12 on, wait_for starts no task, and a run must survive that upgrade.
         has_own_label = is_ordered and starter != "wait_for"
-        label = parent.labels.begin(parent.label, getattr(coro, "__name__", "")) if has_own_label else parent.label
+        label = (
+            parent.labels.begin(parent.label, getattr(coro, "__name__", ""))
+            if has_own_label
+            else parent.label
+        )
         if loop_class is asyncio.BaseEventLoop:
             task = create_task(loop, coro, *args, **kwargs)
         else:
-            with _without_position(parent.labels):  # the method may call that of another class, which must not label the task again
+            with _without_position(
+                parent.labels
+            ):  # the method may call that of another class, which must not label the task again
                 task = create_task(loop, coro, *args, **kwargs)
         if not is_ordered:
             return task
@@ -134,9 +166,13 @@ def _asyncio_function_in(frame: types.FrameType | None) -> str:
 
 @functools.wraps(_original_as_completed)
 def _as_completed(fs: Any, *args: Any, **kwargs: Any) -> Any:
-    has_order = isinstance(fs, Iterable) and not (isinstance(fs, set | frozenset) or asyncio.isfuture(fs))
+    has_order = isinstance(fs, Iterable) and not (
+        isinstance(fs, set | frozenset) or asyncio.isfuture(fs)
+    )
     if has_order and context_of_run():
-        fs = map(_start, dict.fromkeys(fs))  # asyncio would start the coroutines in the order of their addresses
+        fs = map(
+            _start, dict.fromkeys(fs)
+        )  # asyncio would start the coroutines in the order of their addresses
     return _original_as_completed(fs, *args, **kwargs)
 
 
@@ -179,7 +215,9 @@ def _wrap_queue() -> None:
     @functools.wraps(get)
     def get_in_run(self: Any, *args: Any, **kwargs: Any) -> Any:
         item = get(self, *args, **kwargs)
-        scope = None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())  # urllib3 keeps connections in those
+        scope = (
+            None if isinstance(self, queue.LifoQueue) else _scope_in(context_of_run())
+        )  # urllib3 keeps connections in those
         if scope and (thread := threading.current_thread()) in scope.labels.by_caller:
             scope.labels.unordered[thread] = scope.labels.new_unnumbered()
         return item

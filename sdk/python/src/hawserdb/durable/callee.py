@@ -25,7 +25,9 @@ class Callee(Generic[P, R]):
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None: ...
 
     @abc.abstractmethod
-    def _normalize(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]: ...
+    def _normalize(
+        self, args: Sequence[Any], kwargs: dict[str, Any]
+    ) -> tuple[tuple[Any, ...], dict[str, Any]]: ...
 
     @abc.abstractmethod
     def _create(

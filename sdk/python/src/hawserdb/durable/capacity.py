@@ -26,9 +26,14 @@ from .journal import PREFIX
 from .loops import is_held_back
 from .workflow import AnyWorkflow
 
-MAX_PARKED = 500  # runs of one workflow that wait inside a step for other runs; each has several threads
+MAX_PARKED = (
+    500  # runs of one workflow that wait inside a step for other runs; each has several threads
+)
 MAX_PRIORITY = 2**31 - 1
-REFRESH, MAX_AGE = 0.5, 5.0  # seconds after which the depths of the queues are read again, and no longer used
+REFRESH, MAX_AGE = (
+    0.5,
+    5.0,
+)  # seconds after which the depths of the queues are read again, and no longer used
 
 
 @dataclass(eq=False)
@@ -61,14 +66,18 @@ class Capacity:
         loop_per_run: bool = False,
     ) -> None:
         self._hawser, self._threads, self._on_new_topics = hawser, threads, on_new_topics
-        self._by_topic = {name: one for one in reversed(workflows) for name in sorted(one._names)}  # the first with each name
+        self._by_topic = {
+            name: one for one in reversed(workflows) for name in sorted(one._names)
+        }  # the first with each name
         is_async = {one for one in workflows if inspect.iscoroutinefunction(one._function)}
         self.on_shared_loop = {one for one in is_async if not (loop_per_run or one._loop_per_run)}
         """The workflows that get no further runs while the shared loop is blocked."""
         self._changed = changed  # guards all below
         self._jobs: set[Job] = set()
         self._other_waits = 0  # on threads that belong to no known job
-        self._offered: set[AnyWorkflow] | None = None  # the workflows in the claim call that is waiting
+        self._offered: set[AnyWorkflow] | None = (
+            None  # the workflows in the claim call that is waiting
+        )
         self._queues: Mapping[str, Mapping[str, Any]] = {}
         self._asked_at = self._answered_at = -math.inf
 
@@ -130,7 +139,10 @@ class Capacity:
         """Report whether a due run waits for a job's thread, or for its place in a limit. The call does not block."""
         with self._changed:
             room, own = self._room(), job.workflow
-            rivals = [*(room if self._free() <= 0 and not job.waits else ()), *([] if own in room else [own])]
+            rivals = [
+                *(room if self._free() <= 0 and not job.waits else ()),
+                *([] if own in room else [own]),
+            ]
             if not (rivals or own._limit):
                 return False
             if now() >= self._asked_at + REFRESH:
@@ -139,11 +151,15 @@ class Capacity:
             queues = self._queues if now() < self._answered_at + MAX_AGE else {}
         sharing = queues if own._limit and own._limit.name else own._names if own._limit else ()
         is_limited = any(queues.get(name, {}).get("limited") for name in sharing)
-        return is_limited or any(queues.get(name, {}).get("due") for one in rivals for name in one._names)
+        return is_limited or any(
+            queues.get(name, {}).get("due") for one in rivals for name in one._names
+        )
 
     def _read_queues(self) -> None:
         with contextlib.suppress(HawserError):
-            found = self._hawser.call("GET", "queues", query={"prefix": PREFIX[:-1]}).json()["queues"]
+            found = self._hawser.call("GET", "queues", query={"prefix": PREFIX[:-1]}).json()[
+                "queues"
+            ]
             self._queues, self._answered_at = {queue["topic"]: queue for queue in found}, now()
         self._asked_at = now()
 
@@ -153,8 +169,14 @@ class Capacity:
 
     def _room(self) -> dict[AnyWorkflow, int]:
         """Return the workflows of which the worker may take more runs, each with their number."""
-        running, workflows = collections.Counter(job.workflow for job in self._jobs), self._by_topic.values()
-        room = {one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one] for one in workflows}
+        running, workflows = (
+            collections.Counter(job.workflow for job in self._jobs),
+            self._by_topic.values(),
+        )
+        room = {
+            one: min(one._max_per_worker or math.inf, self._threads + MAX_PARKED) - running[one]
+            for one in workflows
+        }
         blocked = self.on_shared_loop if self.on_shared_loop and is_held_back() else ()
         return {one: int(count) for one, count in room.items() if count > 0 and one not in blocked}
 

@@ -50,7 +50,9 @@ class ChildWait(Wait):
         super().__init__(execution.mailbox, started)
         self._execution, self._call, self._db = execution, call, execution.journal.claim.hawser
         self._is_started, self.cancels_child = bool(started), not started
-        self._state: Mapping[str, Any] | None = {}  # the child's state at the last poll; None if the child was deleted
+        self._state: (
+            Mapping[str, Any] | None
+        ) = {}  # the child's state at the last poll; None if the child was deleted
 
     def prepare(self, record: Mapping[str, Any]) -> dict[str, Any]:
         """Choose the id of the child, and return the fields of the record."""
@@ -75,9 +77,17 @@ class ChildWait(Wait):
         execution, call = self._execution, self._call
         if not self._is_started:
             parent: dict[str, Any] = {"id": execution.id, "child": self.source}
-            if not execution.journal.needs_cleanup:  # a child of a cleanup step outlives the cancellation
+            if (
+                not execution.journal.needs_cleanup
+            ):  # a child of a cleanup step outlives the cancellation
                 parent["started_at"] = execution.journal.about.get("started_at", 0)
-            call.workflow._create(agent_of(self.source, self._db), call.args, call.kwargs, parent, execution.journal.claim.tags)
+            call.workflow._create(
+                agent_of(self.source, self._db),
+                call.args,
+                call.kwargs,
+                parent,
+                execution.journal.claim.tags,
+            )
         if execution.run_child and not self.mailbox.has_stopped(self.source):
             execution.run_child(call.workflow, self.source)
         elif execution.run_child:
@@ -91,7 +101,11 @@ class ChildWait(Wait):
 
     def _load(self) -> Mapping[str, Any] | None:
         state = agent_of(self.source, self._db).load(default=None)
-        return state if isinstance(state, dict) and state.get("parent", {}).get("child") == self.source else None
+        return (
+            state
+            if isinstance(state, dict) and state.get("parent", {}).get("child") == self.source
+            else None
+        )
 
     def take(self) -> Mapping[str, Any] | None:
         """Return the child's result, or raise the reason why it has none."""
@@ -105,7 +119,9 @@ class ChildWait(Wait):
                 self.mailbox.remove_child(child)
             return result_of(state)
         if state and (failure := failure_of(state)):
-            raise RunFailed(f"run {child!r} has failed: {kinds.reason_of(failure, state['questions'][failure])}")
+            raise RunFailed(
+                f"run {child!r} has failed: {kinds.reason_of(failure, state['questions'][failure])}"
+            )
         return None
 
 

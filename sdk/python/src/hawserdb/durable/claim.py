@@ -66,7 +66,14 @@ class Claim:
         self._appender = Appender()
         self._due = math.inf
 
-    def save(self, data: Document, labels: Mapping[str, str], messages: Messages = NO_MESSAGES, *, is_last: bool = False) -> None:
+    def save(
+        self,
+        data: Document,
+        labels: Mapping[str, str],
+        messages: Messages = NO_MESSAGES,
+        *,
+        is_last: bool = False,
+    ) -> None:
         """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run.
 
         With ``is_last``, the same request gives up the run if the nodes support that.
@@ -78,12 +85,18 @@ class Claim:
             self._retry(data, labels, messages)
             self.proved_at, self._labels = sent_at, labels
         if ends_lease:
-            own.hold._ended_lease = own.hold.lease  # if the run was claimed again meanwhile, close ends the new lease
+            own.hold._ended_lease = (
+                own.hold.lease
+            )  # if the run was claimed again meanwhile, close ends the new lease
             self.close()
 
     def is_fresh(self) -> bool:
         """Report whether this process surely owns the run, and has claimed or saved it within BEGIN_WINDOW."""
-        return not self.over.done() and self.own.hold.left > 0 and now() < self.proved_at + BEGIN_WINDOW
+        return (
+            not self.over.done()
+            and self.own.hold.left > 0
+            and now() < self.proved_at + BEGIN_WINDOW
+        )
 
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""
@@ -117,7 +130,9 @@ class Claim:
             except (Fenced, OwnershipLost, Conflict):
                 is_fenced = True
             except HawserError as error:
-                if (error.retry == "never" and error.code not in ("storage_full", "busy")) or now() >= began + self.linger:
+                if (
+                    error.retry == "never" and error.code not in ("storage_full", "busy")
+                ) or now() >= began + self.linger:
                     raise
                 log.warning("cannot save run %r, retrying shortly: %s", self.own.name, error)
             wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
@@ -129,10 +144,20 @@ class Claim:
         try:
             self._appender.save(self.own, data, labels, messages)
         except HawserError as error:
-            if error.code == "message_gone" and (present := self._in_inbox(messages.consume)) != messages.consume:
+            if (
+                error.code == "message_gone"
+                and (present := self._in_inbox(messages.consume)) != messages.consume
+            ):
                 self._write(data, labels, Messages(present, messages.send))
-            elif messages.send and (error.code in ("not_found", "permission_denied") or error.reason_code == "inbox_full"):
-                log.warning("%r cannot notify its parent, which will notice the end later: %s", self.own.name, error)
+            elif messages.send and (
+                error.code in ("not_found", "permission_denied")
+                or error.reason_code == "inbox_full"
+            ):
+                log.warning(
+                    "%r cannot notify its parent, which will notice the end later: %s",
+                    self.own.name,
+                    error,
+                )
                 self._write(data, labels, Messages(messages.consume))
             else:
                 raise
@@ -178,4 +203,6 @@ class Claim:
     def _is_untouched(self, newest: Version | None) -> bool:
         """Report whether the newest version is the last one that this process saved, whether or not the save was confirmed."""
         head = self.own.head
-        return newest is not None and (newest.number == head or (newest.parent, newest.sha256) == (head, self._sent))
+        return newest is not None and (
+            newest.number == head or (newest.parent, newest.sha256) == (head, self._sent)
+        )

@@ -47,7 +47,9 @@ from .limit import limit_labels
 from .pages import steps_in
 from .records import encode
 
-ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
+ABOVE_OWNERS = (
+    2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
+)
 SAVE_TIMEOUT = 10  # seconds after which the caller gets the error of an outage
 CACHED_PARENTS = 64  # runs are listed by id, so the children of a parent are close together
 
@@ -80,8 +82,14 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
     if not open_questions:
         raise Invalid(f"run {run_id!r} has no open questions")
     if beginning and beginning in questions and beginning not in open_questions:
-        raise Invalid(f"question {beginning!r} of run {run_id!r} is already answered; open questions: {' | '.join(open_questions)}")
-    found = [beginning] if beginning in open_questions else [text for text in open_questions if text.startswith(beginning)]
+        raise Invalid(
+            f"question {beginning!r} of run {run_id!r} is already answered; open questions: {' | '.join(open_questions)}"
+        )
+    found = (
+        [beginning]
+        if beginning in open_questions
+        else [text for text in open_questions if text.startswith(beginning)]
+    )
     if len(found) != 1:
         asked = " | ".join(open_questions)
         which = f"begin with {beginning!r}" if beginning else "are open"
@@ -89,7 +97,9 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
     return found[0]
 
 
-def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]) -> None:
+def _answer(
+    run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Questions], str]
+) -> None:
     """Choose one of a run's open questions, and answer it. If the run has an owner or changes, wait for the claim first."""
     agent = agent_of(run_id, hawser)
     if (state := agent.load(default=None)) is None:
@@ -97,31 +107,49 @@ def _answer(run_id: str, value: Any, hawser: Hawser | None, choose: Callable[[Qu
     check_is_run(agent.name, state)
     question = choose(state["questions"])
     if not state.keys() & {"cancelled", "result"}:
-        questions = {**state["questions"], question: _pack_answer(value, question, state["questions"], format_of(state))}
-        labels = labels_of(state["workflow"], OPEN) | limit_labels(state, is_retried=is_retried(questions))
+        questions = {
+            **state["questions"],
+            question: _pack_answer(value, question, state["questions"], format_of(state)),
+        }
+        labels = labels_of(state["workflow"], OPEN) | limit_labels(
+            state, is_retried=is_retried(questions)
+        )
         if save_if_unowned(agent, encode({**state, "questions": questions}), labels):
             return
-    if any("began" in record for record in steps_in(state["steps"]).values()) and (owner := agent.show().owner):
+    if any("began" in record for record in steps_in(state["steps"]).values()) and (
+        owner := agent.show().owner
+    ):
         log.info("waiting for %s to finish the steps of run %r before answering", owner, run_id)
     with agent.claim() as own, contextlib.closing((journal := Journal(own)).claim):
-        if question not in journal.open_questions() or journal.questions[question].get("id") != state["questions"][question].get(
+        if question not in journal.open_questions() or journal.questions[question].get(
             "id"
-        ):
-            raise Invalid(f"run {run_id!r} no longer asks {question!r}; the question was answered or withdrawn")
+        ) != state["questions"][question].get("id"):
+            raise Invalid(
+                f"run {run_id!r} no longer asks {question!r}; the question was answered or withdrawn"
+            )
         journal.note(question, _pack_answer(value, question, journal.questions, journal.format))
         journal.claim.linger = SAVE_TIMEOUT
         journal.save()
 
 
-def _pack_answer(value: Any, question: str, questions: Questions, run_format: int) -> dict[str, Any]:
+def _pack_answer(
+    value: Any, question: str, questions: Questions, run_format: int
+) -> dict[str, Any]:
     """Return the record of an answered question. Raise Invalid if the value is not among the choices."""
-    kept, choices = values_of(run_format).pack("answer", value, "the answer"), questions[question].get("choices")
+    kept, choices = (
+        values_of(run_format).pack("answer", value, "the answer"),
+        questions[question].get("choices"),
+    )
     if choices and kept["answer"] not in choices:
-        raise Invalid(f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}")
+        raise Invalid(
+            f"{value!r} is not a valid answer to {question!r}; choose one of: {', '.join(map(str, choices))}"
+        )
     return only(questions[question], *kinds.LASTING) | kept
 
 
-def save_if_unowned(agent: Agent, state: bytes, labels: Mapping[str, str], tagging: Tagging | None = None) -> bool:
+def save_if_unowned(
+    agent: Agent, state: bytes, labels: Mapping[str, str], tagging: Tagging | None = None
+) -> bool:
     """Save the next version of a run without claiming the run, and report whether that was possible.
 
     It is impossible if the run has an owner or has changed, and if the nodes are older than 0.3.0.
@@ -153,14 +181,20 @@ def send(id: str, value: Any, *, hawser: Hawser | None = None) -> None:  # noqa:
         HawserError: With the code ``"overloaded"``, if the run's inbox is full.
     """
     agent = agent_of(id, hawser)
-    payload = json.dumps(values_of(FORMAT).pack("result", value, "the message"), ensure_ascii=False, separators=(",", ":"))
+    payload = json.dumps(
+        values_of(FORMAT).pack("result", value, "the message"),
+        ensure_ascii=False,
+        separators=(",", ":"),
+    )
     labels = inspection.newest(agent)[0].labels
     if labels[STATUS] in (DONE, CANCELLED):
         raise Invalid(f"run {id!r} is {labels[STATUS]} and receives no more messages")
     try:
         agent.send(payload.encode(errors="backslashreplace"), labels={TYPED: "true"})
     finally:
-        if hawser is None:  # the cluster limits the sessions of senders, and this client will not use its session again
+        if (
+            hawser is None
+        ):  # the cluster limits the sessions of senders, and this client will not use its session again
             with contextlib.suppress(HawserError):
                 agent._db.call("DELETE", "sessions/" + agent._db._sender._session, timeout=1)
 
@@ -204,13 +238,24 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
     children = _cancel_one(agent, reason, cancel_children)
     if inspection.newest(agent)[0].labels[STATUS] == DONE:
         raise Invalid(f"run {id!r} is done and cannot be cancelled")
-    cancel_trees(client_of(agent._db), children, _inherited(id, reason))  # an earlier call may have died halfway
+    cancel_trees(
+        client_of(agent._db), children, _inherited(id, reason)
+    )  # an earlier call may have died halfway
 
 
-def _cancel_one(agent: Agent, reason: str, while_owned: Callable[[Journal], None] = lambda _: None) -> list[str]:
+def _cancel_one(
+    agent: Agent, reason: str, while_owned: Callable[[Journal], None] = lambda _: None
+) -> list[str]:
     """Cancel a run unless it has ended, and return its children that may still be active."""
-    while (labels := inspection.newest(agent)[0].labels)[STATUS] not in (DONE, CANCELLED) and CANCELLING not in labels:
-        with contextlib.suppress(OwnershipLost), _claimed(agent) as own, contextlib.closing((journal := Journal(own)).claim):
+    while (labels := inspection.newest(agent)[0].labels)[STATUS] not in (
+        DONE,
+        CANCELLED,
+    ) and CANCELLING not in labels:
+        with (
+            contextlib.suppress(OwnershipLost),
+            _claimed(agent) as own,
+            contextlib.closing((journal := Journal(own)).claim),
+        ):
             if "result" not in journal.about:
                 journal.claim.linger = SAVE_TIMEOUT
                 _mark_cancelled(journal, reason)
@@ -238,7 +283,11 @@ def cancel_trees(hawser: Hawser, run_ids: Iterable[str], reason: str) -> None:
     seen = set(pending)
     while pending:
         with contextlib.suppress(NotFound, Invalid):
-            children = [child for child in _cancel_one(agent_of(pending.pop(), hawser), reason) if child not in seen]
+            children = [
+                child
+                for child in _cancel_one(agent_of(pending.pop(), hawser), reason)
+                if child not in seen
+            ]
             seen.update(children)
             pending += children
 
@@ -246,7 +295,9 @@ def cancel_trees(hawser: Hawser, run_ids: Iterable[str], reason: str) -> None:
 def cancel_children(journal: Journal) -> None:
     """Cancel the descendants of a cancelled run that this process owns, and record that."""
     if children := journal.children_to_cancel:
-        cancel_trees(journal.claim.hawser, children, _inherited(journal.id, journal.about["cancelled"]))
+        cancel_trees(
+            journal.claim.hawser, children, _inherited(journal.id, journal.about["cancelled"])
+        )
         journal.forget_children()
         journal.save()
 
@@ -257,12 +308,18 @@ def propagate_cancellation(journal: Journal) -> None:
     A parent records a child before it starts the child. So either the canceller finds the child, or the child finds
     the cancellation here, before its first step.
     """
-    if (parent := journal.parent) and "started_at" in parent and not journal.about.keys() & {"result", "cancelled"}:
+    if (
+        (parent := journal.parent)
+        and "started_at" in parent
+        and not journal.about.keys() & {"result", "cancelled"}
+    ):
         agent = agent_of(parent["id"], journal.claim.hawser)
         with contextlib.suppress(NotFound, Invalid):
             labels = inspection.newest(agent)[0].labels
             state = agent.load() if labels[STATUS] == CANCELLED or CANCELLING in labels else {}
-            if "cancelled" in state and state.get("started_at", 0) == parent["started_at"]:  # the id may have been reused
+            if (
+                "cancelled" in state and state.get("started_at", 0) == parent["started_at"]
+            ):  # the id may have been reused
                 _mark_cancelled(journal, _inherited(parent["id"], state["cancelled"]))
     cancel_children(journal)
 
@@ -311,7 +368,10 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
             return True
         started_at, received = read_parent(parent["id"])
         if started_at is None or parent.get("started_at", started_at) != started_at:
-            log.warning("skipping run %r: its parent is gone, and may have handled the failure; retry the run by its id", run_id)
+            log.warning(
+                "skipping run %r: its parent is gone, and may have handled the failure; retry the run by its id",
+                run_id,
+            )
             return False
         return run_id not in received
 
@@ -325,14 +385,18 @@ def _read_parent(hawser: Hawser, run_id: str) -> tuple[float | None, set[str]]:
     if not isinstance(state, dict) or "steps" not in state:
         return None, set()
     return state.get("started_at", 0), {
-        step["child"] for step in steps_in(state["steps"]).values() if step.keys() >= {"child", "error"}
+        step["child"]
+        for step in steps_in(state["steps"]).values()
+        if step.keys() >= {"child", "error"}
     }
 
 
 def cancel_each(prefix: str, reason: str, hawser: Hawser) -> Iterator[str]:
     """Cancel the runs below a prefix, and yield the id of each."""
     if not prefix or not prefix.strip("/"):
-        raise Invalid("an empty prefix would cancel every run; specify at least the first segment of the run ids")
+        raise Invalid(
+            "an empty prefix would cancel every run; specify at least the first segment of the run ids"
+        )
     active = (run.id for run in inspection.list(prefix, hawser=hawser) if run.state != CANCELLING)
     return _change_each(active, lambda run_id: cancel(run_id, reason=reason, hawser=hawser))
 
@@ -361,10 +425,17 @@ def _claimed(agent: Agent) -> Iterator[Owned]:
                 seconds = TTL
                 try:
                     agent._db.call(
-                        "POST", "handover/" + agent.name, body=b'{"to":"%s","reason":"cancelled"}' % hold._instance.encode()
+                        "POST",
+                        "handover/" + agent.name,
+                        body=b'{"to":"%s","reason":"cancelled"}' % hold._instance.encode(),
                     )
                 except HawserError as error:
-                    if error.code not in ("fenced", "not_found", "refused", "outcome_unknown"):  # the owner has changed meanwhile
+                    if error.code not in (
+                        "fenced",
+                        "not_found",
+                        "refused",
+                        "outcome_unknown",
+                    ):  # the owner has changed meanwhile
                         raise
         yield Owned(agent._db, hold)
     finally:

@@ -34,7 +34,9 @@ T = TypeVar("T")
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
-_modules: dict[str, dict[str, str]] = collections.defaultdict(dict)  # by the short name and the full name of each step
+_modules: dict[str, dict[str, str]] = collections.defaultdict(
+    dict
+)  # by the short name and the full name of each step
 
 
 @overload
@@ -93,46 +95,71 @@ def step(
     """
     policy = Policy(once, retries, pause, timeout)
     if not (key is None or callable(key)):
-        raise TypeError(f"key must be a function of the step's arguments, not {key!r}; to name a step, pass name=")
+        raise TypeError(
+            f"key must be a function of the step's arguments, not {key!r}; to name a step, pass name="
+        )
     if function is None:
         return lambda function: _wrap(function, name, policy, key)
     return _wrap(function, name, policy, key)
 
 
 def _wrap(
-    function: Callable[..., Any], given_name: str | None, policy: Policy, key: Callable[..., object] | None
+    function: Callable[..., Any],
+    given_name: str | None,
+    policy: Policy,
+    key: Callable[..., object] | None,
 ) -> Callable[..., Any]:
     if not callable(function):
-        raise TypeError(f"a step must be a function, not {function!r}; to name a step, write @durable.step(name=...)")
-    name = given_name or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
+        raise TypeError(
+            f"a step must be a function, not {function!r}; to name a step, write @durable.step(name=...)"
+        )
+    name = (
+        given_name
+        or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
+    )
     module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
     full_name = f":{given_name}" if given_name else functions.name_of(function)
     _modules[name][full_name] = module
     portable_name = full_name if given_name else functions.name_of(function, is_portable=True)
     functions.declared.update((full_name, portable_name))
-    is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[2] and not inspect.ismethod(function)
+    is_method = "." in getattr(function, "__qualname__", "").rpartition("<locals>.")[
+        2
+    ] and not inspect.ismethod(function)
     signature = functools.cache(lambda: signature_of(function))
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-        raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
+        raise TypeError(
+            f"step {name!r} is a generator function, whose items cannot be recorded; return a list"
+        )
     branching.install(function)
 
     def call_of(run: Run, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
         compared = None
-        with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
+        with contextlib.suppress(
+            TypeError, ValueError
+        ):  # the call raises the error, unless a decorator supplies what is missing
             bound = signature().bind(*args, **kwargs)
-            compared = flatten(bound.args, bound.kwargs)  # positional and keyword forms compare equal
+            compared = flatten(
+                bound.args, bound.kwargs
+            )  # positional and keyword forms compare equal
         namesakes, state, owner = _modules[name].copy(), "", ""
         portable = None if portable_name == full_name else Spelling(portable_name)
         if key:
-            compared = [*(flatten(args, kwargs) if compared is None else compared), key(*args, **kwargs)]
+            compared = [
+                *(flatten(args, kwargs) if compared is None else compared),
+                key(*args, **kwargs),
+            ]
         elif run._execution.journal.format >= 4:
-            digests, portable_digests = digests_of(function, [*args, *kwargs.values()], is_method=is_method)
+            digests, portable_digests = digests_of(
+                function, [*args, *kwargs.values()], is_method=is_method
+            )
             owner, state = digests
             if portable or portable_digests != digests:
                 portable = Spelling(portable_name, *portable_digests)
         elif state := _state_of(function, [*args, *kwargs.values()]):
             owner = _state_of(function, [*args[:is_method]])
-        origin = Origin(short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes)
+        origin = Origin(
+            short_digest(module) if len({*namesakes.values()}) > 1 else "", state, owner, namesakes
+        )
         return StepCall(
             name,
             function,
@@ -162,7 +189,12 @@ def _wrap(
         with setting(active_run, run), setting(inside, context.get(inside)):
             return run._perform(call_of(run, args, kwargs))
 
-    wrapper = call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
+    wrapper = (
+        call_async
+        if inspect.iscoroutinefunction(inspect.unwrap(function))
+        or inspect.iscoroutinefunction(function)
+        else call
+    )
     setattr(wrapper, functions.FULL_NAME, full_name)
     return wrapper
 
@@ -170,9 +202,18 @@ def _wrap(
 def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
     """Return the digest that format 3 records for the simple values in a function's closure and in objects such as ``self``."""
     values = closure_of(function)
-    objects = [*values, getattr(function, "__self__", None), *(item for argument in arguments for item in items_of(argument))]
+    objects = [
+        *values,
+        getattr(function, "__self__", None),
+        *(item for argument in arguments for item in items_of(argument)),
+    ]
     for item in objects:
-        if not (isinstance(item, SIMPLE) or callable(item) or inspect.ismodule(item) or dataclasses.is_dataclass(item)):
+        if not (
+            isinstance(item, SIMPLE)
+            or callable(item)
+            or inspect.ismodule(item)
+            or dataclasses.is_dataclass(item)
+        ):
             values += [getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())]
             values += getattr(item, "__dict__", {}).values()
     simple = [str(value)[:200] for value in values if isinstance(value, SIMPLE)]
@@ -191,7 +232,9 @@ def _context_of_run(name: str) -> contextvars.Context | None:
     attempt = context.get(inside) if context else None
     if context and attempt and attempt.execution is cast("Run", context[active_run])._execution:
         has_returned = attempt not in attempt.execution.attempts and not attempt.is_over
-        return None if has_returned else context  # a task that outlives its step, such as that of a client, belongs to no run
+        return (
+            None if has_returned else context
+        )  # a task that outlives its step, such as that of a client, belongs to no run
     return context
 
 
@@ -206,4 +249,7 @@ def _warn_of_thread(name: str) -> None:
 
 @functools.cache
 def _warn_of_fork(name: str) -> None:
-    log.warning("step %r was called in a forked process, and is not recorded; use the process pool inside of a step", name)
+    log.warning(
+        "step %r was called in a forked process, and is not recorded; use the process pool inside of a step",
+        name,
+    )

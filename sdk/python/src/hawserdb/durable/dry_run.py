@@ -36,7 +36,12 @@ class _NoClaim(Claim):
     """The parts of a claim that a replay reads. It has no lease, so it cannot save."""
 
     def __init__(self, agent: Agent) -> None:
-        self.own, self.hawser, self.over, self.linger = cast("Owned", agent), client_of(agent._db), Future(), 0
+        self.own, self.hawser, self.over, self.linger = (
+            cast("Owned", agent),
+            client_of(agent._db),
+            Future(),
+            0,
+        )
 
     def confirm(self) -> None:
         """Do nothing, because there is no claim to lose."""
@@ -82,7 +87,11 @@ class DryRun:
         return [
             key
             for key, record in records.items()
-            if not (key in taken or record.keys() & {"in", "optional", "bypassed"} or is_dormant(record, records))
+            if not (
+                key in taken
+                or record.keys() & {"in", "optional", "bypassed"}
+                or is_dormant(record, records)
+            )
         ]
 
     def hidden(self) -> list[str]:
@@ -96,11 +105,17 @@ class DryRun:
         if isinstance(subject, Step):
             self._track(subject, event)
         elif isinstance(event, events.Idle) and not found:
-            is_blocked = (event.program.is_blocked or not asyncio._get_running_loop()) and not self._has_threads()
-            if is_blocked:  # no branch can reach a record during the grace period, so skip that period
+            is_blocked = (
+                event.program.is_blocked or not asyncio._get_running_loop()
+            ) and not self._has_threads()
+            if (
+                is_blocked
+            ):  # no branch can reach a record during the grace period, so skip that period
                 subject.quiet += subject.shared.settings.grace + subject.shared.settings.max_lead
             self._stop_if_settled(is_blocked=is_blocked)
-        return [(target, command) for target, command in found if not self._withhold(target, command)]
+        return [
+            (target, command) for target, command in found if not self._withhold(target, command)
+        ]
 
     def _track(self, step: Step, event: events.Event) -> None:
         self._changed_at = now()
@@ -115,8 +130,12 @@ class DryRun:
 
     def _withhold(self, step: Step | Scope, command: commands.Command) -> bool:
         """Report whether a command is kept from the driver."""
-        if isinstance(command, commands.Ask) and not is_answered(self._execution.journal, command.question):
-            if command.kind == kinds.UNKNOWN_OUTCOME:  # a worker is running the step or has died in it, whatever the code is
+        if isinstance(command, commands.Ask) and not is_answered(
+            self._execution.journal, command.question
+        ):
+            if (
+                command.kind == kinds.UNKNOWN_OUTCOME
+            ):  # a worker is running the step or has died in it, whatever the code is
                 self._execution.replay.feed(step, events.Answer("again", {}))
                 return True
             if not self._execution.closed.done():
@@ -146,7 +165,9 @@ class DryRun:
         if iterations:
             loop.call_soon(self._watch, iterations - 1, execution.tasks.scheduled)
             return
-        program = ProgramView(execution, execution.replay.root, is_quiet=scheduled == execution.tasks.scheduled)
+        program = ProgramView(
+            execution, execution.replay.root, is_quiet=scheduled == execution.tasks.scheduled
+        )
         with execution.journal.changing:
             self._stop_if_settled(is_blocked=program.is_blocked and not self._has_threads())
         if not execution.closed.done():
@@ -163,7 +184,9 @@ class DryRun:
         if any(step.op.blocks for step in self._withheld):
             return True
         # The engine waits for a recorded cancellation for as long as another step runs.
-        if not self._withheld or not all("cancelled" in step.record and step.scope.attempting for step in self._replaying):
+        if not self._withheld or not all(
+            "cancelled" in step.record and step.scope.attempting for step in self._replaying
+        ):
             return False
         grace = self._execution.replay.shared.settings.grace
         return is_blocked or now() - self._changed_at > (grace if self.unreached() else TICK)

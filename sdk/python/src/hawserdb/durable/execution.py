@@ -48,7 +48,10 @@ T = TypeVar("T")
 
 TICK = 0.25  # seconds between two checks of the claim and the attempts
 LIMIT = 3600.0  # seconds for an attempt without a timeout
-SHORT, LONG = 1.0, 60.0  # seconds; a run always keeps its thread for a SHORT pause, and may keep it for a LONG one
+SHORT, LONG = (
+    1.0,
+    60.0,
+)  # seconds; a run always keeps its thread for a SHORT pause, and may keep it for a LONG one
 CLEANUP = "(cancel)"  # the scope of the cleanup steps
 
 
@@ -82,7 +85,9 @@ class Attempt:
     due: float
     branch: object = None  # the task or thread that executes the function
     scope: Scope | None = None  # of the attempt's inner steps
-    is_over: bool = False  # the attempt timed out or was cancelled, or an inner step or question stopped
+    is_over: bool = (
+        False  # the attempt timed out or was cancelled, or an inner step or question stopped
+    )
     is_slow: bool = False
     overdue: int = 0
     output: Output | None = None  # the chunks that the attempt has streamed
@@ -94,8 +99,12 @@ class Attempt:
         return BranchLabels()
 
 
-inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
-previous: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb previous", default=None)
+inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar(
+    "hawserdb attempt", default=None
+)
+previous: contextvars.ContextVar[str | None] = contextvars.ContextVar(
+    "hawserdb previous", default=None
+)
 """The last step or question of the caller's branch. It is None on threads of a pool, which serve any branch."""
 
 
@@ -114,37 +123,55 @@ class Execution:
 
     def __init__(self, journal: Journal) -> None:
         self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
-        self.pid = os.getpid()  # not in Run, whose simple attributes identify the decorated steps that capture it
+        self.pid = (
+            os.getpid()
+        )  # not in Run, whose simple attributes identify the decorated steps that capture it
         self.values = values_of(journal.format, handle_as_none)
         self.lock = threading.Condition()  # guards the collections below
         self.streamed = 0  # the number of values that the program has streamed outside of steps
         self.halves = Halves()  # of the strings outside of steps
-        self.unannounced: dict[str, bytes] = {}  # the chunks of open questions, by id; the journal's lock guards them
+        self.unannounced: dict[
+            str, bytes
+        ] = {}  # the chunks of open questions, by id; the journal's lock guards them
         self.draining: Future[None] = Future()
         """Done when the process shuts down. Running steps finish, and no others begin."""
-        self.signal_delay = 0.0  # seconds by which a shutdown may become known after an error that it caused
-        self.lag: Callable[[], float] = lambda: 0.0  # seconds for which other runs have blocked this one
+        self.signal_delay = (
+            0.0  # seconds by which a shutdown may become known after an error that it caused
+        )
+        self.lag: Callable[[], float] = lambda: (
+            0.0
+        )  # seconds for which other runs have blocked this one
         self.closed: Future[None] = Future()
         """Done when no more steps begin."""
         self.progressed: Future[None] = Future()
         """Done when the run has passed the place where its last process died."""
         self.has_ended = False  # the workflow has returned or failed
         self.is_stopped = False  # Stopped was raised before the workflow ended
-        self.has_raised_stopped = False  # Stopped was raised at any time, even in an abandoned branch
+        self.has_raised_stopped = (
+            False  # Stopped was raised at any time, even in an abandoned branch
+        )
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
         self.mailbox = Mailbox(journal)
-        self.awaited: dict[str, int] = {}  # the sources that continue the suspended run, each with its count
-        self.run_child: Callable[[Any, str], None] | None = None  # executes a child in this process, if there is no worker
+        self.awaited: dict[
+            str, int
+        ] = {}  # the sources that continue the suspended run, each with its count
+        self.run_child: Callable[[Any, str], None] | None = (
+            None  # executes a child in this process, if there is no worker
+        )
         self.clock = Clock(journal.clock)
-        self.is_blocking_others: Callable[[], bool] = lambda: False  # whether other runs need this run's thread
+        self.is_blocking_others: Callable[[], bool] = lambda: (
+            False
+        )  # whether other runs need this run's thread
         self.is_abandoned = False  # the run was given up while the workflow or a step was running
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
         """The reason why the execution stopped, if the caller of the run needs to know it."""
         self.timers = Timers(journal.about, journal.steps().values(), self.now)
         self.tasks = Tasks()
-        self.loop: asyncio.AbstractEventLoop | None = None  # the loop of these tasks, unless it is an application's
+        self.loop: asyncio.AbstractEventLoop | None = (
+            None  # the loop of these tasks, unless it is an application's
+        )
         self.branch: object = None  # the task or thread that executes the workflow's function
         self.labels = BranchLabels()  # of the other tasks and threads outside of steps
         self.replay = Replay(journal, self.now)
@@ -155,7 +182,10 @@ class Execution:
         self._claim_due = math.inf
         self.stay = Stay()
         self._pauses = Pauses()
-        self._idle = -1, 0.0  # the transitions at the last check at which all steps were pausing, and when that was first seen
+        self._idle = (
+            -1,
+            0.0,
+        )  # the transitions at the last check at which all steps were pausing, and when that was first seen
 
     def now(self) -> float:
         """Return the monotonic time by which this run's attempts time out."""
@@ -185,18 +215,28 @@ class Execution:
     def branch_of(self, *, is_side: bool) -> Branch:
         """Return the caller's branch."""
         labels = self.labels_of_caller()
-        return Branch(labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN, labels, labels.ended)
+        return Branch(
+            labels.of_caller(is_side=is_side) if is_side or labels.unordered else MAIN,
+            labels,
+            labels.ended,
+        )
 
     def may_be_shutdown(self, error: BaseException) -> bool:
         """Report whether a shutdown may have caused an error. The call blocks briefly, because the signal may still arrive."""
-        return not is_final(error) and bool(concurrent.futures.wait([self.draining], self.signal_delay).done)
+        return not is_final(error) and bool(
+            concurrent.futures.wait([self.draining], self.signal_delay).done
+        )
 
     def forget_cancellations(self, error: BaseException | None, scope: Scope | None = None) -> None:
         """Forget the cancellations that the error of a scope has caused, as in a task group, so that a retry runs those steps.
 
         The cancellation by a timeout that the program has handled stays recorded.
         """
-        if not isinstance(error, Exception) or members_of(error) or self.culprits(error) - self.cancelled:
+        if (
+            not isinstance(error, Exception)
+            or members_of(error)
+            or self.culprits(error) - self.cancelled
+        ):
             for key in (scope or self.replay.root).last_cancelled:
                 drop_fields(self.journal, key, "cancelled")
 
@@ -262,7 +302,9 @@ class Execution:
         with self.lock:
             self._pauses.add(pause)
         try:
-            while (left := pause.due - self.clock()) > 0 and not (pause.wait and pause.wait.is_ready()):
+            while (left := pause.due - self.clock()) > 0 and not (
+                pause.wait and pause.wait.is_ready()
+            ):
                 self.check()
                 if self.draining.done():
                     return
@@ -282,7 +324,10 @@ class Execution:
         pauses, transitions = self._pauses.by_key, self._pauses.transitions
         is_idle = len(self.running) == len(pauses)
         if self.clock.skips and not is_idle:  # a test also skips the pauses inside of steps
-            is_idle = all(any(key.startswith(f"{one} / ") for key in pauses) for one in self.running.copy() - pauses.keys())
+            is_idle = all(
+                any(key.startswith(f"{one} / ") for key in pauses)
+                for one in self.running.copy() - pauses.keys()
+            )
         if not is_idle or transitions != self._idle[0]:
             self._idle = transitions if is_idle else -1, now()
         elif now() - self._idle[1] >= self.clock.tick / 2:
@@ -294,12 +339,16 @@ class Execution:
         left = min(wake - since, self.timers.seconds_left())
         wake = min(wake, since + left)
         waits = [pause.wait for pause in self._pauses.by_key.values() if pause.wait]
-        if any(not self.mailbox.has_read or wait.is_ready() for wait in waits):  # an unread message may end a wait
+        if any(
+            not self.mailbox.has_read or wait.is_ready() for wait in waits
+        ):  # an unread message may end a wait
             return
         if self.clock.skips and wake < math.inf and all(wait.source == MESSAGES for wait in waits):
             self.timers.suspend(since, wake)
             self.clock.skip_to(wake)
-        elif waits and self.run_child and not self.journal.claim.gives_way:  # the caller of the run blocks anyway
+        elif (
+            waits and self.run_child and not self.journal.claim.gives_way
+        ):  # the caller of the run blocks anyway
             return
         elif left > LONG or (left > SHORT and (waits or self.is_blocking_others())):
             if self._stays(waits):
@@ -312,16 +361,23 @@ class Execution:
     def _stays(self, waits: list[Wait]) -> bool:
         """Report whether a run that could be suspended stays, for a task that can still continue or to save replays."""
         idle, has_children = now() - self._idle[1], any(wait.source != MESSAGES for wait in waits)
-        tasks = set(self.tasks.waits()) if self.loop and self.loop is asyncio._get_running_loop() else set()
+        tasks = (
+            set(self.tasks.waits())
+            if self.loop and self.loop is asyncio._get_running_loop()
+            else set()
+        )
         polls = bool(waits) and Awaits.SLEEP in tasks and self.timers.has_transient()
         if Awaits.OUTSIDE in tasks or polls:
             self.stay.park(is_parked=True)
             if idle < MAX_FOR_TASKS and (Awaits.OUTSIDE in tasks or not self._must_give_way()):
                 return True
             log.warning(
-                "run %r leaves its worker and stops a task that waits outside of steps; move that wait into a step", self.id
+                "run %r leaves its worker and stops a task that waits outside of steps; move that wait into a step",
+                self.id,
             )
-        elif waits and idle < self.stay.to_save_replays(self.replay.shared.count + self.streamed, has_children=has_children):
+        elif waits and idle < self.stay.to_save_replays(
+            self.replay.shared.count + self.streamed, has_children=has_children
+        ):
             self.stay.park(is_parked=has_children)
             return not self._must_give_way()
         return False
@@ -350,19 +406,33 @@ class Execution:
         found = self.journal.ask(kind, question, [choice["answer"] for choice in offered], **fields)
         due = math.inf
         if "answer" not in found and deadline:
-            known = self.journal.about.get("asked", {}).get(name_of_question(question), {}) | found  # it may have been withdrawn
+            known = (
+                self.journal.about.get("asked", {}).get(name_of_question(question), {}) | found
+            )  # it may have been withdrawn
             due = known["until"] if "until" in known else deadline(self.clock.read())
             is_late = self.clock.skips or self.clock() >= due
-            found = self.journal.note(question, {"kind": kind, **fallback} if is_late else {**found, "until": due})
+            found = self.journal.note(
+                question, {"kind": kind, **fallback} if is_late else {**found, "until": due}
+            )
             if self.clock.skips:
                 self.clock.skip_to(due)
         if "answer" not in found:
             with self.lock:
                 self.is_waiting, self.wake = True, min(self.wake, due)
             self.stop(error)
-        return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
+        return self.restore(
+            "answer",
+            next((choice for choice in offered if choice["answer"] == found["answer"]), found),
+        )
 
-    def decide(self, kind: str, question: str, choices: Sequence[str] = (), error: Exception | None = None, **fields: Any) -> Any:
+    def decide(
+        self,
+        kind: str,
+        question: str,
+        choices: Sequence[str] = (),
+        error: Exception | None = None,
+        **fields: Any,
+    ) -> Any:
         """Ask a person, and return the answer. The answer is then forgotten, so the question can be asked again."""
         decision = self.ask(kind, question, choices, error, **fields)
         self.journal.forget(question)
@@ -379,7 +449,9 @@ class Execution:
         """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
         reason = printable(str(error))
         self.ask(kinds.FAILED, failure_question(reason), ["again"], error, reason=reason)
-        raise AssertionError("unreachable: resume clears the answer to a failure before it calls the workflow")
+        raise AssertionError(
+            "unreachable: resume clears the answer to a failure before it calls the workflow"
+        )
 
     def note_error(self, key: str, error: BaseException) -> None:
         """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""
@@ -388,7 +460,9 @@ class Execution:
         for member in members_of(error):
             self.note_error(key, member)
 
-    def culprits(self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0) -> set[str]:
+    def culprits(
+        self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0
+    ) -> set[str]:
         """Return the steps that have raised an error, one of its members, or its cause.
 
         The context of an error counts as its cause unless the program has reached another step in between.
@@ -398,9 +472,15 @@ class Execution:
         if id(error) in self._raised:
             counts = self._raised[id(error)][1].copy()
             return set(counts) if is_sure or self.replay.shared.count in counts.values() else set()
-        found = {key for member in members_of(error) for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)}
+        found = {
+            key
+            for member in members_of(error)
+            for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)
+        }
         cause = error.__cause__
-        return found or self.culprits(cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1)
+        return found or self.culprits(
+            cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1
+        )
 
     def handled(self) -> list[str]:
         """Return the steps whose errors the caller is handling in an ``except`` or ``finally`` block."""
@@ -444,7 +524,9 @@ class Execution:
         """Make the claim expire if an attempt hangs with the interpreter lock. The caller holds the lock."""
         moment = self.now()
         due = min((attempt.due for attempt in self.attempts), default=moment + LIMIT) + self.lag()
-        if not 0 <= due - self._claim_due < (due - moment) / 1000:  # most short steps need no new limit
+        if (
+            not 0 <= due - self._claim_due < (due - moment) / 1000
+        ):  # most short steps need no new limit
             self._claim_due = due
             self.journal.claim.limit(due)
 

@@ -26,10 +26,20 @@ MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other er
 
 
 def _scrub_part(name: str, value: Any) -> Any:
-    if isinstance(value, (list, tuple)) and not hasattr(value, "_fields"):  # a command line, or the name and value of a header
-        names = ["", *(item.decode("latin-1") if isinstance(item, bytes) else item for item in value)]
-        hidden = [isinstance(name, str) and " " not in name and SECRET_NAME.search(name) for name in names]
-        items = [HIDDEN if hide and isinstance(item, (str, bytes)) else item for hide, item in zip(hidden, value, strict=False)]
+    if isinstance(value, (list, tuple)) and not hasattr(
+        value, "_fields"
+    ):  # a command line, or the name and value of a header
+        names = [
+            "",
+            *(item.decode("latin-1") if isinstance(item, bytes) else item for item in value),
+        ]
+        hidden = [
+            isinstance(name, str) and " " not in name and SECRET_NAME.search(name) for name in names
+        ]
+        items = [
+            HIDDEN if hide and isinstance(item, (str, bytes)) else item
+            for hide, item in zip(hidden, value, strict=False)
+        ]
         value = tuple(items) if isinstance(value, tuple) else items
     if value is not None and SECRET_NAME.search(name):
         return HIDDEN
@@ -51,15 +61,23 @@ def describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
 
 
-def pack_error(error: BaseException, depth: int = 0, *, keep_subclasses: bool = False) -> dict[str, Any]:
+def pack_error(
+    error: BaseException, depth: int = 0, *, keep_subclasses: bool = False
+) -> dict[str, Any]:
     """Return the classes and the message of an error, its cause, and the attributes that can be kept."""
     values = Values(edit=_scrub_part, keep_subclasses=keep_subclasses)
-    kept: dict[str, Any] = {"classes": [name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)]}
+    kept: dict[str, Any] = {
+        "classes": [
+            name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)
+        ]
+    }
     kept |= values.pack("message", message_of(error), "")
     attributes = {}
     for name, value in _attributes(error):
         if isinstance(value, BaseException) and depth < MAX_DEPTH:
-            kept.setdefault("errors", {})[name] = pack_error(value, depth + 1, keep_subclasses=keep_subclasses)
+            kept.setdefault("errors", {})[name] = pack_error(
+                value, depth + 1, keep_subclasses=keep_subclasses
+            )
         with contextlib.suppress(Invalid):
             if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MAX_TEXT:
                 attributes[name] = value
@@ -67,7 +85,9 @@ def pack_error(error: BaseException, depth: int = 0, *, keep_subclasses: bool = 
     with contextlib.suppress(Exception):
         kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
     if members := members_of(error):
-        kept["members"] = [pack_error(member, depth + 1, keep_subclasses=keep_subclasses) for member in members]
+        kept["members"] = [
+            pack_error(member, depth + 1, keep_subclasses=keep_subclasses) for member in members
+        ]
     return kept
 
 
@@ -93,7 +113,10 @@ def members_of(error: BaseException) -> tuple[BaseException, ...]:
 def unpack_error(kept: dict[str, Any]) -> BaseException:
     """Return an error like the recorded one. If this process lacks its class, the error has the nearest base and the same name."""
     values = Values()
-    message, attributes = values.unpack("message", kept), values.unpack("attributes", kept, strict=False)
+    message, attributes = (
+        values.unpack("message", kept),
+        values.unpack("attributes", kept, strict=False),
+    )
     attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
     module, _, name = kept["classes"][0].partition(":")
     body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
@@ -117,7 +140,11 @@ def _moved_class(name: str, following: list[str]) -> type | None:
     def fits(cls: type) -> bool:
         own = [base.__qualname__ for base in cls.__mro__[1:] if issubclass(base, BaseException)]
         remaining = iter(bases)
-        return issubclass(cls, BaseException) and own[:1] == bases[:1] and all(base in remaining for base in own)
+        return (
+            issubclass(cls, BaseException)
+            and own[:1] == bases[:1]
+            and all(base in remaining for base in own)
+        )
 
     candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
     if len(candidates) > 1:
@@ -133,15 +160,23 @@ def _moved_class(name: str, following: list[str]) -> type | None:
 def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:
     """Return an error of a class without calling its constructor, whose parameters are unknown."""
     if "members" in kept:
-        error = kind.__new__(kind, attributes.get("message", ""), [unpack_error(member) for member in kept["members"]])
+        error = kind.__new__(
+            kind,
+            attributes.get("message", ""),
+            [unpack_error(member) for member in kept["members"]],
+        )
     elif hasattr(kind, "from_exception_data"):  # pydantic's ValidationError
         error = kind.from_exception_data("", [])
     else:
         error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
-    if isinstance(error, urllib.error.HTTPError):  # HTTPError wraps a file, and cannot be printed without one
+    if isinstance(
+        error, urllib.error.HTTPError
+    ):  # HTTPError wraps a file, and cannot be printed without one
         error.__init__("", 0, "", cast("Any", {}), io.BytesIO())  # type: ignore[misc]
         attributes = {name: value for name, value in attributes.items() if name != "fp"}
-    more = {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}
+    more = (
+        {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}
+    )
     for name, value in {**more, **attributes}.items():
         with contextlib.suppress(AttributeError, TypeError):
             object.__setattr__(error, name, value)

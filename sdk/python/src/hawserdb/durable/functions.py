@@ -22,8 +22,12 @@ FULL_NAME = "_hawser_step_name"  # the attribute of a decorated step with its fu
 LAMBDA = "<lambda "  # precedes the digest in the name of a lambda
 
 _COMPREHENSION = re.compile(r"<(list|set|dict)comp>\.")  # in qualified names before Python 3.12
-_NESTED_NAME = re.compile(r"<(lambda|genexpr|listcomp|setcomp|dictcomp)>$")  # a constant before Python 3.11
-_PLACEHOLDER = re.compile(r"%[sra]?")  # from Python 3.11 on, the compiler splits format strings there
+_NESTED_NAME = re.compile(
+    r"<(lambda|genexpr|listcomp|setcomp|dictcomp)>$"
+)  # a constant before Python 3.11
+_PLACEHOLDER = re.compile(
+    r"%[sra]?"
+)  # from Python 3.11 on, the compiler splits format strings there
 
 declared: set[str] = set()
 """The full names of the decorated steps and the workflows of this process."""
@@ -46,7 +50,11 @@ def name_of(function: Any, *, is_portable: bool = False) -> str:
     name = getattr(function, "__qualname__", type(function).__name__)
     if name.endswith("<lambda>") and (code := getattr(inspect.unwrap(function), "__code__", None)):
         outer = name.removesuffix("<lambda>")
-        name = _COMPREHENSION.sub("", outer) + _portable_name_of_code(code) if is_portable else outer + _name_of_code(code)
+        name = (
+            _COMPREHENSION.sub("", outer) + _portable_name_of_code(code)
+            if is_portable
+            else outer + _name_of_code(code)
+        )
     return f"{_module_of(str(getattr(function, '__module__', None) or 'builtins'))}:{name}"
 
 
@@ -65,7 +73,12 @@ def _portable_name_of_code(code: types.CodeType) -> str:
         return code.co_name
     codes = [code, *_nested(code)]
     names = {*code.co_freevars, *(name for each in codes for name in each.co_names)}
-    texts = [text for each in codes for text in _strings_in(each.co_consts) if not _NESTED_NAME.search(text)]
+    texts = [
+        text
+        for each in codes
+        for text in _strings_in(each.co_consts)
+        if not _NESTED_NAME.search(text)
+    ]
     parts = {part for text in texts for part in _PLACEHOLDER.split(text) if part}
     return f"<lambda {short_digest(ascii([sorted(names), sorted(parts)]))}>"
 
@@ -100,10 +113,13 @@ def _exists(name: str) -> bool:
         return module == "builtins" or defines(module, qualified.partition(".")[0])
     found = getattr(found, "__func__", found)  # a class method or a static method
     if not is_local:
-        return not inspect.isroutine(found) or name in _names_of(found)  # otherwise the module only imports a moved function
+        return not inspect.isroutine(found) or name in _names_of(
+            found
+        )  # otherwise the module only imports a moved function
     function = inspect.unwrap(getattr(found, "_function", found))  # type: ignore[arg-type]  # a workflow has that attribute
     return any(
-        inner.rpartition(".")[2] in (_name_of_code(code), _portable_name_of_code(code)) for code in _nested(function.__code__)
+        inner.rpartition(".")[2] in (_name_of_code(code), _portable_name_of_code(code))
+        for code in _nested(function.__code__)
     )
 
 

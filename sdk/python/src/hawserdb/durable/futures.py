@@ -33,7 +33,11 @@ async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
             loop.call_soon_threadsafe(event.set)
 
     future.add_done_callback(wake)
-    timer = None if seconds is None else loop.call_later(seconds, event.set, context=contextvars.Context())  # not a timer of a run
+    timer = (
+        None
+        if seconds is None
+        else loop.call_later(seconds, event.set, context=contextvars.Context())
+    )  # not a timer of a run
     try:
         await event.wait()
     finally:

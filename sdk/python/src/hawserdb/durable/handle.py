@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
 R = TypeVar("R")
 
-run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar("hawserdb client of the run", default=None)
+run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar(
+    "hawserdb client of the run", default=None
+)
 """The client of the caller's run. A handle that a step has returned is recorded without its client."""
 
 

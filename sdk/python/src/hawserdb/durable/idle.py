@@ -25,7 +25,11 @@ class ProgramView:
     def __init__(self, execution: Execution, scope: Scope, *, is_quiet: bool = False) -> None:
         self._execution, self._is_quiet = execution, is_quiet
         self._loop = asyncio._get_running_loop()
-        self._tasks = execution.tasks if not scope.outer and self._loop and self._loop is execution.loop else None
+        self._tasks = (
+            execution.tasks
+            if not scope.outer and self._loop and self._loop is execution.loop
+            else None
+        )
 
     @functools.cached_property
     def is_blocked(self) -> bool:
@@ -70,11 +74,15 @@ class IdleReporter:
 
     def _report(self, *, is_quiet: bool) -> None:
         execution, scope = self._execution, self._scope
-        self._timer = self._loop.call_later(self._interval, self.restart, min(2 * self._interval, TICK), context=self._context)
+        self._timer = self._loop.call_later(
+            self._interval, self.restart, min(2 * self._interval, TICK), context=self._context
+        )
         if execution.is_ending():
             with execution.journal.changing:
                 for step in scope.held:
                     step.op.caller.interrupt()
-        command = execution.replay.feed(scope, Idle(ProgramView(execution, scope, is_quiet=is_quiet)))
+        command = execution.replay.feed(
+            scope, Idle(ProgramView(execution, scope, is_quiet=is_quiet))
+        )
         if isinstance(command, AdvanceTimers) and execution.timers.advance(command.moment):
             self.restart()

@@ -62,7 +62,9 @@ class RunCancelled(HawserError):
     @classmethod
     def of(cls, id: str, state: Mapping[str, Any]) -> RunCancelled:  # noqa: A002
         """Return the error for the state of a cancelled run."""
-        return cls(f"run {id!r} was cancelled{': ' if state['cancelled'] else ''}{state['cancelled']}")
+        return cls(
+            f"run {id!r} was cancelled{': ' if state['cancelled'] else ''}{state['cancelled']}"
+        )
 
 
 @dataclass(frozen=True)
@@ -98,8 +100,12 @@ class RunStatus:
             head += f", in {self.owner}" if self.owner else ", and no worker is executing it"
         head += f" until {self.wakes_at:%Y-%m-%d %H:%M:%S} UTC" if self.wakes_at else ""
         head += f": {self.reason}" if self.reason and self.state in (CANCELLED, CANCELLING) else ""
-        head += f", with {self.unread} unread message{'s' * (self.unread > 1)}" if self.unread else ""
-        return "\n    ".join([head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()])
+        head += (
+            f", with {self.unread} unread message{'s' * (self.unread > 1)}" if self.unread else ""
+        )
+        return "\n    ".join(
+            [head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()]
+        )
 
     def _asked(self) -> Iterator[str]:
         for text, choices in self.questions.items():
@@ -126,7 +132,11 @@ def status(id: str, *, hawser: Hawser | None = None) -> RunStatus:  # noqa: A002
 
 
 def list(  # noqa: A001
-    prefix: str = "", *, ended: bool = False, tags: Iterable[str] | None = None, hawser: Hawser | None = None
+    prefix: str = "",
+    *,
+    ended: bool = False,
+    tags: Iterable[str] | None = None,
+    hawser: Hawser | None = None,
 ) -> Iterator[RunStatus]:
     """List the runs that have not ended.
 
@@ -140,7 +150,9 @@ def list(  # noqa: A001
         The status of each run, in the order of the ids. With ``tags``, the newest run is first.
     """
     if not isinstance(prefix, str):
-        raise TypeError(f"the prefix must be a string with the first segments of the run ids, such as 'shop', not {prefix!r}")
+        raise TypeError(
+            f"the prefix must be a string with the first segments of the run ids, such as 'shop', not {prefix!r}"
+        )
     hawser = client_of(hawser)
     for found in hawser.agents((PREFIX + prefix).rstrip("/"), tags=tags):
         state = found.version.labels.get(STATUS) if found.version else None
@@ -169,13 +181,17 @@ def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = Non
     return block(await_result(id, timeout, hawser, waits_for_again=False))
 
 
-async def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool) -> Any:  # noqa: A002
+async def await_result(
+    id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool  # noqa: A002
+) -> Any:  # noqa: A002, RUF100
     """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a non-negative number of seconds, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
     logged = 0  # the last version that was logged
-    quiet = now() + LOG_WAIT_AFTER if timeout is None else math.inf  # until when the wait logs nothing
+    quiet = (
+        now() + LOG_WAIT_AFTER if timeout is None else math.inf
+    )  # until when the wait logs nothing
 
     def remaining(version: Version, owner: str) -> float:
         nonlocal logged, quiet
@@ -186,11 +202,17 @@ async def await_result(id: str, timeout: float | None, hawser: Hawser | None, *,
             has_failed = found.state == "failed"
             if has_failed and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
-            log.log(logging.WARNING if has_failed else logging.INFO, "result() is waiting: %s", found)
+            log.log(
+                logging.WARNING if has_failed else logging.INFO, "result() is waiting: %s", found
+            )
             quiet = math.inf
         if now() >= quiet:
             quiet, is_left = math.inf, version.labels.get(STATUS) == OPEN and not owner
-            log.log(logging.WARNING if is_left else logging.INFO, "result() is waiting: %s", _status(agent, version, owner))
+            log.log(
+                logging.WARNING if is_left else logging.INFO,
+                "result() is waiting: %s",
+                _status(agent, version, owner),
+            )
         if (left := end - now()) <= 0:
             raise TimeoutError(f"no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
@@ -205,23 +227,43 @@ async def await_result(id: str, timeout: float | None, hawser: Hawser | None, *,
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     state, wake = version.labels[STATUS], wake_of(version.labels)
     found = {} if state == DONE else agent.load()
-    if state == SLEEPING and "waits" in found:  # the label may hold the time at which the run polls its children
+    if (
+        state == SLEEPING and "waits" in found
+    ):  # the label may hold the time at which the run polls its children
         wake = found["waits"].get("until", math.inf)
-    questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
-    steps = {key: step for key, step in steps_in(found.get("steps", {})).items() if "began" in step or state != CANCELLED}
+    questions = {
+        text: asked.get("choices", [])
+        for text, asked in found.get("questions", {}).items()
+        if "answer" not in asked
+    }
+    steps = {
+        key: step
+        for key, step in steps_in(found.get("steps", {})).items()
+        if "began" in step or state != CANCELLED
+    }
     failure = kinds.open_failure(found.get("questions", {})) if state == WAITING else ""
-    shown = {key: _describe(record, agent._db._clock()) for key, record in steps.items() if _is_in_progress(record)}
+    shown = {
+        key: _describe(record, agent._db._clock())
+        for key, record in steps.items()
+        if _is_in_progress(record)
+    }
     if shown and state == CANCELLED and not has_running_steps(agent):
         shown = dict.fromkeys(shown, "was interrupted, and has no recorded outcome")
     buffered = int(version.labels.get(UNREAD, len(found.get("inbox", ()))))
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
         workflow=display_name(version.labels[WORKFLOW]),
-        state="failed" if failure else CANCELLING if CANCELLING in version.labels and state != WAITING else state,
+        state="failed"
+        if failure
+        else CANCELLING
+        if CANCELLING in version.labels and state != WAITING
+        else state,
         owner=owner,
         updated_at=version.created_at,
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
-        reason=kinds.reason_of(failure, found["questions"][failure]) if failure else found.get("cancelled", ""),
+        reason=kinds.reason_of(failure, found["questions"][failure])
+        if failure
+        else found.get("cancelled", ""),
         questions=questions,
         steps=shown,
         tags=version.tags,
@@ -233,8 +275,13 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
 def _count_inbox(agent: Agent) -> int:
     """Return the number of the program's messages in the inbox of a finished run. Some may have arrived after its last save."""
     count = after = 0
-    while page := agent._db.call("GET", "messages/" + agent.name, query={"after": after}).json()["messages"]:
-        count, after = count + sum(NOTICE not in message["labels"] for message in page), page[-1]["number"]
+    while page := agent._db.call("GET", "messages/" + agent.name, query={"after": after}).json()[
+        "messages"
+    ]:
+        count, after = (
+            count + sum(NOTICE not in message["labels"] for message in page),
+            page[-1]["number"],
+        )
     return count
 
 
@@ -254,8 +301,16 @@ def _describe(record: Mapping[str, Any], moment: float) -> str:
         return f"waits for run {record['child']!r}"
     if "receives" in record:
         return "waits for a message"
-    waits = f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC" if record.get("next", 0) > moment else "is due"
-    return f"{waits}; attempt {record['failures']} has failed: {record['last']}" if "last" in record else waits
+    waits = (
+        f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC"
+        if record.get("next", 0) > moment
+        else "is due"
+    )
+    return (
+        f"{waits}; attempt {record['failures']} has failed: {record['last']}"
+        if "last" in record
+        else waits
+    )
 
 
 def _moment(seconds: float) -> datetime.datetime:

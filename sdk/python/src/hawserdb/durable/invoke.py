@@ -96,7 +96,11 @@ def _unwinding(execution: Execution) -> Iterator[None]:
     try:
         yield
     except BaseException as error:
-        is_over = execution.is_stopped or execution.journal.claim.over.done() or isinstance(error, KeyboardInterrupt)
+        is_over = (
+            execution.is_stopped
+            or execution.journal.claim.over.done()
+            or isinstance(error, KeyboardInterrupt)
+        )
         if is_over or not execution.journal.needs_cleanup:
             raise
 

@@ -38,33 +38,61 @@ TAGS = ("v3:", TAG)
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
 AT_ONCE = 0.0  # the wake time of a waiting run with unfinished steps, so that a worker continues it if its owner is gone
-QUESTION, STEP = "question", "step"  # with TIMED, labels from which the nodes raise signals for questions and hung steps
+QUESTION, STEP = (
+    "question",
+    "step",
+)  # with TIMED, labels from which the nodes raise signals for questions and hung steps
 MAX_LABEL = 300  # max bytes of these labels
-QUESTION_KIND = "question_kind"  # the label with the kind of an open question; a failure takes precedence
+QUESTION_KIND = (
+    "question_kind"  # the label with the kind of an open question; a failure takes precedence
+)
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
 MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
-SET_ASIDE = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it"
+SET_ASIDE = (
+    f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it"
+)
 DIED = f"{SET_ASIDE}. Try it again?"
 CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
 CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
-UNREAD = "unread"  # the label of a run that is done, with the number of unread messages in its state
+UNREAD = (
+    "unread"  # the label of a run that is done, with the number of unread messages in its state
+)
 PARENT = "hawser.parent"  # the label of a finished child; retention keeps the child until the named agent has finished
 NOTICE = "hawser.run-ended"  # the label of the message with which a child tells its parent that it has ended or failed
-TYPED = "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
+TYPED = (
+    "hawser.run-value"  # the label of a message whose payload is a recorded value with its types
+)
 MAX_PARENT_ID = 300  # bytes of a parent's id in the id of its child
 ANNOUNCED = "announced"  # the field with the questions that the output stream contains
-STABLE = ("format", "workflow", "started_at", "input", "input_types", "keywords", "keywords_types", "detached", "asked", ANNOUNCED)
+STABLE = (
+    "format",
+    "workflow",
+    "started_at",
+    "input",
+    "input_types",
+    "keywords",
+    "keywords_types",
+    "detached",
+    "asked",
+    ANNOUNCED,
+)
 """The fields that are stored before the steps. Only the journal may change them."""
 SHORT_ATTEMPT = 0.1  # seconds for which the record of a running attempt may remain unsaved, apart from the monitor's tick
-MAX_BUFFERED = 200  # messages that move from the inbox into the state before the workflow receives them
+MAX_BUFFERED = (
+    200  # messages that move from the inbox into the state before the workflow receives them
+)
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
     """Return the agent that stores a run."""
     if not isinstance(id, str):
-        raise TypeError(f"the first argument must be the run id, a string such as 'order-17', not {id!r}")
+        raise TypeError(
+            f"the first argument must be the run id, a string such as 'order-17', not {id!r}"
+        )
     if not all(id.split("/")):
-        raise Invalid(f"invalid run id {id!r}: must not be empty, start or end with a slash, or contain consecutive slashes")
+        raise Invalid(
+            f"invalid run id {id!r}: must not be empty, start or end with a slash, or contain consecutive slashes"
+        )
     return client_of(hawser).agent(PREFIX + id)
 
 
@@ -82,7 +110,9 @@ def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, s
 
 def untagged(workflow: str) -> str:
     """Return the stored name of a workflow without the tag of its format."""
-    return workflow[len(TAG) :] if workflow.startswith(TAGS) and workflow.count(":") > 1 else workflow
+    return (
+        workflow[len(TAG) :] if workflow.startswith(TAGS) and workflow.count(":") > 1 else workflow
+    )
 
 
 def display_name(workflow: str) -> str:
@@ -92,8 +122,14 @@ def display_name(workflow: str) -> str:
 
 def line_of(text: str) -> str:
     """Return the beginning of a text as the value of a label."""
-    line = " ".join("".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL]).split()).encode()
-    return line.decode() if len(line) <= MAX_LABEL else line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
+    line = " ".join(
+        "".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL]).split()
+    ).encode()
+    return (
+        line.decode()
+        if len(line) <= MAX_LABEL
+        else line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
+    )
 
 
 def wake_of(labels: Mapping[str, str]) -> float:
@@ -101,7 +137,13 @@ def wake_of(labels: Mapping[str, str]) -> float:
     status = labels.get(STATUS)
     if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAGS) and CLEANED not in labels:
         return 0
-    return 0 if status == OPEN else float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
+    return (
+        0
+        if status == OPEN
+        else float(labels.get(WAKE, "inf"))
+        if status in (SLEEPING, WAITING)
+        else math.inf
+    )
 
 
 def is_old(workflow: str) -> bool:
@@ -115,14 +157,23 @@ def format_of(state: Mapping[str, Any]) -> int:
     return FORMAT if stored == LAYOUT and state["workflow"].startswith(TAG) else stored
 
 
-def values_of(run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value) -> Values:
+def values_of(
+    run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value
+) -> Values:
     """Return the codec for the values of a run."""
-    return Values(keep_subclasses=True) if run_format >= 3 else Values(as_json=run_format == 1, edit=edit_for_old_workers)
+    return (
+        Values(keep_subclasses=True)
+        if run_format >= 3
+        else Values(as_json=run_format == 1, edit=edit_for_old_workers)
+    )
 
 
 def check_is_run(name: str, state: Any) -> None:
     """Raise Invalid unless a state is that of a run in a format that this package knows."""
-    if not isinstance(state, dict) or not {"workflow", "input", "steps", "questions"} <= state.keys():
+    if (
+        not isinstance(state, dict)
+        or not {"workflow", "input", "steps", "questions"} <= state.keys()
+    ):
         raise Invalid(f"agent {name!r} is not a durable run")
     if format_of(state) > FORMAT:
         raise Invalid(
@@ -151,7 +202,9 @@ def children_of(run_id: str, state: Mapping[str, Any]) -> list[str]:
 
 def is_retried(questions: Mapping[str, Mapping[str, Any]]) -> bool:
     """Report whether a failed run has been answered, so that its next execution is a retry."""
-    return any("answer" in asked and kinds.is_failure(text, asked) for text, asked in questions.items())
+    return any(
+        "answer" in asked and kinds.is_failure(text, asked) for text, asked in questions.items()
+    )
 
 
 class Flushable(Protocol):
@@ -172,7 +225,9 @@ class Journal:
 
     is_copy = False  # the journal of a dry run, which must not write to the run's stream
 
-    def __init__(self, own: Owned, load: Callable[[], Any] | None = None, claim: Claim | None = None) -> None:
+    def __init__(
+        self, own: Owned, load: Callable[[], Any] | None = None, claim: Claim | None = None
+    ) -> None:
         self.claim, self.clock = claim or Claim(own), own._db._clock
         found = (load or own.load)()
         check_is_run(own.name, found)
@@ -182,7 +237,9 @@ class Journal:
             found.pop("children", None)
         self._changed_children: dict[str, int | None] = dict(children)  # since the last page
         self._paged_children: set[str] = set()
-        self._records = Records(found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) >= 3)
+        self._records = Records(
+            found.pop("steps"), found.pop(POSITIONS, ()), may_reorder=format_of(found) >= 3
+        )
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
         """The workflow's name, its input, how its executions ended, and at the end its result."""
@@ -207,13 +264,20 @@ class Journal:
         self._changes = self._saved = 0
         self._status = OPEN, math.inf
         self._document = Document()  # the state as of the last save
-        self._is_first_stale = True  # whether the document lacks a change of the questions or the STABLE fields
+        self._is_first_stale = (
+            True  # whether the document lacks a change of the questions or the STABLE fields
+        )
         self._last = b""  # the document's fields after the steps
         self._has_changed = False  # whether a record has changed since the last save
         self._may_skip_count = False  # see adopt
-        self._has_expired: bool | None = None  # whether an earlier claim has expired before any save; None if unknown
+        self._has_expired: bool | None = (
+            None  # whether an earlier claim has expired before any save; None if unknown
+        )
         self._last_keys: Collection[str] = ()
-        self._unsaved_attempt = "", math.inf  # the key of an attempt that began without a save, and when it began
+        self._unsaved_attempt = (
+            "",
+            math.inf,
+        )  # the key of an attempt that began without a save, and when it began
 
     @property
     def needs_cleanup(self) -> bool:
@@ -252,12 +316,16 @@ class Journal:
             self.apply_order()
             return self._records.inside(outer)
 
-    def put(self, key: str, step: dict[str, Any], *, last: bool = False, is_minor: bool = False) -> None:
+    def put(
+        self, key: str, step: dict[str, Any], *, last: bool = False, is_minor: bool = False
+    ) -> None:
         """Replace the record of a step. With ``last`` it moves to the end. The next step does not wait to save a minor change."""
         with self.changing:
             if old := self._records.get(key):
                 replaced = old.get("attached")
-                if replaced is not None and replaced != step.get("attached"):  # the attachments of other steps may refer to it
+                if replaced is not None and replaced != step.get(
+                    "attached"
+                ):  # the attachments of other steps may refer to it
                     self.about["detached"] = [*self.about.get("detached", ()), replaced]
                     self._is_first_stale = True
                 if "timers" in old:  # these timers belong to the run, not to the step
@@ -299,7 +367,9 @@ class Journal:
         """Let a claim from a queue do the work of the saves that would begin and end an execution. Call it before any change."""
         self.claim.can_end_lease = True
         is_open = grant.version.labels.get(STATUS) == OPEN
-        if grant.reason == "expired" or not grant.failures:  # otherwise a worker that declined the run has cleared the reason
+        if (
+            grant.reason == "expired" or not grant.failures
+        ):  # otherwise a worker that declined the run has cleared the reason
             self._has_expired = is_open and grant.reason == "expired"
         if is_open and not grant.failures:
             self._update_document()
@@ -357,7 +427,9 @@ class Journal:
         if now() > began + SHORT_ATTEMPT and key in self._records.running:
             self.save()
 
-    def ask(self, kind: str, question: str, choices: Sequence[Any], **fields: Any) -> dict[str, Any]:
+    def ask(
+        self, kind: str, question: str, choices: Sequence[Any], **fields: Any
+    ) -> dict[str, Any]:
         """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
         with self.changing:
             if question not in self.questions:
@@ -394,7 +466,11 @@ class Journal:
 
     def open_questions(self) -> dict[str, Sequence[Any]]:
         """Return the questions that have no answer, each with its choices."""
-        return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
+        return {
+            text: asked.get("choices", ())
+            for text, asked in self.questions.items()
+            if "answer" not in asked
+        }
 
     def save(self, status: str = "", wake: float = math.inf, *, is_last: bool = False) -> None:
         """Save all changes so far, and a new status. Claim.save describes the wait for the cluster, and ``is_last``."""
@@ -414,7 +490,9 @@ class Journal:
                 self._update_document()
             try:
                 notices = self._notices() if has_failed or FINISHED in labels else []
-                self.claim.save(self._document, labels, Messages(consumed, notices), is_last=is_last)
+                self.claim.save(
+                    self._document, labels, Messages(consumed, notices), is_last=is_last
+                )
             except BaseException:
                 self._has_changed = True
                 raise
@@ -423,13 +501,21 @@ class Journal:
             self._saved, self._has_notified = change, self._has_notified or bool(notices)
 
     def _update_document(self) -> None:
-        if self.format >= 4 and max(self._records.count_in_progress(), len(self._changed_children)) > MAX_REPEATED:
+        if (
+            self.format >= 4
+            and max(self._records.count_in_progress(), len(self._changed_children)) > MAX_REPEATED
+        ):
             self._records.add_page(self._changed_children)
             self._paged_children.update(self._changed_children)
             self._changed_children = {}
         first, last = None, self._encode_last()
         if self._is_first_stale:
-            first = encode({**{name: self.about[name] for name in STABLE if name in self.about}, "questions": self.questions})
+            first = encode(
+                {
+                    **{name: self.about[name] for name in STABLE if name in self.about},
+                    "questions": self.questions,
+                }
+            )
         self.apply_order()
         self._records.write(self._document, first, last)
         self._is_first_stale, self._last = False, last
@@ -442,7 +528,11 @@ class Journal:
                 return b'{"starts":%d}' % fields["starts"]
             if names == ["binds", "starts"] and fields["binds"] is True:
                 return b'{"binds":true,"starts":%d}' % fields["starts"]
-        return encode(fields | {"children": self._changed_children} if "children" in fields or self._changed_children else fields)
+        return encode(
+            fields | {"children": self._changed_children}
+            if "children" in fields or self._changed_children
+            else fields
+        )
 
     def _notices(self) -> list[tuple[str, bytes, Mapping[str, str]]]:
         """Return the message that wakes the parent. A finished parent gets none, because retention keeps agents with messages."""
@@ -464,13 +554,17 @@ class Journal:
         labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
         if FINISHED not in labels and "limit" in self.about:
             sleeps_until = wake if status == SLEEPING else math.inf
-            labels |= limit_labels(self.about, is_retried=is_retried(self.questions), wake=sleeps_until)
+            labels |= limit_labels(
+                self.about, is_retried=is_retried(self.questions), wake=sleeps_until
+            )
         if FINISHED in labels and self.parent:
             labels[PARENT] = PREFIX + self.parent["id"]
         if status == DONE and self.about.get("inbox"):
             labels[UNREAD] = str(len(self.about["inbox"]))
         if self.children_to_cancel:
-            labels.pop(CLEANED, None)  # the run stays due, so that a worker finishes the cancellation if its canceller dies
+            labels.pop(
+                CLEANED, None
+            )  # the run stays due, so that a worker finishes the cancellation if its canceller dies
         if status == SLEEPING and "waits" in self.about and not self.is_buffer_full:
             labels[LISTEN] = "true"
         elif status == WAITING:
@@ -479,6 +573,8 @@ class Journal:
             if kind := kinds.kind_of(first, self.questions.get(first, {})):
                 labels[QUESTION_KIND] = kind
         elif status == OPEN and (running := self._records.running):
-            untimed = next((key for key, step in reversed(running.items()) if TIMED not in step), None)
+            untimed = next(
+                (key for key, step in reversed(running.items()) if TIMED not in step), None
+            )
             labels |= {TIMED: "true"} if untimed is None else {STEP: line_of(untimed)}
         return labels

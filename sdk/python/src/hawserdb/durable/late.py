@@ -22,7 +22,9 @@ MAX_WAIT = 3600.0  # seconds for which a process tries to change a run that it h
 CLEANUP_WAIT = 10.0  # seconds after which the cleanup of a cancelled run assumes that a silent former owner is dead
 
 
-def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any], *, is_cut_off: bool) -> None:
+def record_outcome(
+    lost: Journal, key: str, attempt: str, record: dict[str, Any], *, is_cut_off: bool
+) -> None:
     """Record the outcome of an attempt, unless the step has ended or was attempted again since.
 
     If the attempt ``is_cut_off`` from the run's stream, readers must discard the chunks that it has streamed before.
@@ -30,14 +32,18 @@ def record_outcome(lost: Journal, key: str, attempt: str, record: dict[str, Any]
 
     def is_open(state: Mapping[str, Any]) -> bool:
         steps = steps_in(state["steps"])
-        if key not in steps:  # the attempt began without a save, and only a cancelled run will not repeat it
+        if (
+            key not in steps
+        ):  # the attempt began without a save, and only a cancelled run will not repeat it
             return "cancelled" in state and state.get("started_at") == lost.about.get("started_at")
         return "result" not in state and steps[key].get("began") == attempt
 
     def change(journal: Journal) -> None:
         journal.put(key, record, last=True)
         journal.forget(in_doubt(key))
-        if is_cut_off and "cancelled" not in journal.about:  # the stream of a cancelled run has ended, with that reason
+        if (
+            is_cut_off and "cancelled" not in journal.about
+        ):  # the stream of a cancelled run has ended, with that reason
             reset_step(journal, key)
 
     if _amend(lost.claim, is_open, change) is None:
@@ -50,15 +56,25 @@ def postpone_cleanup(lost: Claim, seconds: float) -> bool:
     def change(journal: Journal) -> None:
         journal.about["cleanup_at"] = journal.clock() + seconds
 
-    return bool(_amend(lost, lambda state: "cancelled" in state and "cleanup" in state and "cleaning" not in state, change))
+    return bool(
+        _amend(
+            lost,
+            lambda state: "cancelled" in state and "cleanup" in state and "cleaning" not in state,
+            change,
+        )
+    )
 
 
-def _amend(lost: Claim, applies: Callable[[Mapping[str, Any]], bool], change: Callable[[Journal], None]) -> bool | None:
+def _amend(
+    lost: Claim, applies: Callable[[Mapping[str, Any]], bool], change: Callable[[Journal], None]
+) -> bool | None:
     """Claim a run and change it, if its state meets a condition. Report whether it did, or return None after an error."""
     agent, since = lost.own._db.agent(lost.own.name), now()
     while now() < since + min(MAX_WAIT, lost.linger):
         try:
-            if not applies(agent.load()):  # check without a claim first, to avoid disturbing the owner
+            if not applies(
+                agent.load()
+            ):  # check without a claim first, to avoid disturbing the owner
                 return False
             with agent.claim(ttl=lost.own.hold.ttl, timeout=1, priority=1) as own:
                 journal = Journal(own)

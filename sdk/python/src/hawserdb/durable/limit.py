@@ -61,9 +61,15 @@ class Limit:
             if count is not None and not (type(count) is int and 0 < count <= MAX_COUNT):
                 raise Invalid(f"{option} must be an integer from 1 to {MAX_COUNT}, not {count!r}")
         if not (isinstance(self._seconds, (int, float)) and 0.001 <= self._seconds <= MAX_PERIOD):
-            raise Invalid(f"per must be a number of seconds or a timedelta, from 1 ms to 366 days, not {self.per!r}")
-        if self.key is not None and (not callable(self.key) or inspect.iscoroutinefunction(self.key)):
-            raise Invalid(f"key must be a plain function of the workflow's arguments, not {self.key!r}")
+            raise Invalid(
+                f"per must be a number of seconds or a timedelta, from 1 ms to 366 days, not {self.per!r}"
+            )
+        if self.key is not None and (
+            not callable(self.key) or inspect.iscoroutinefunction(self.key)
+        ):
+            raise Invalid(
+                f"key must be a plain function of the workflow's arguments, not {self.key!r}"
+            )
         if self.name is not None and not (isinstance(self.name, str) and self.name):
             raise Invalid(f"the limit name must be a non-empty string, not {self.name!r}")
 
@@ -78,7 +84,9 @@ class Limit:
             text = f"{ascii(text)[1 : MAX_KEY // 2]} {hashlib.sha256(data).hexdigest()[:32]}"
         labels = {LIMIT: text}
         labels |= {CONCURRENCY: str(self.concurrency)} if self.concurrency else {}
-        return labels | ({RATE: f"{self.rate}/{math.ceil(1000 * self._seconds)}"} if self.rate else {})
+        return labels | (
+            {RATE: f"{self.rate}/{math.ceil(1000 * self._seconds)}"} if self.rate else {}
+        )
 
     def _definition(self, workflow: str) -> str:
         """Return a digest that changes with this limit.
@@ -87,20 +95,30 @@ class Limit:
         """
         keys: object = type(self.key).__name__
         if code := getattr(self.key, "__code__", None):
-            keys = [code.co_varnames, code.co_names, [one for one in code.co_consts if isinstance(one, str | int)]]
+            keys = [
+                code.co_varnames,
+                code.co_names,
+                [one for one in code.co_consts if isinstance(one, str | int)],
+            ]
         return hashlib.sha256(ascii([self._labels(workflow, ""), keys]).encode()).hexdigest()[:16]
 
-    def _key_of(self, function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
+    def _key_of(
+        self, function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> str:
         """Return the key for the arguments of a workflow's function, as JSON, which is the same in every process."""
         if self.key is None:
             return ""
         bound = signature_of(function).bind_partial(None, *args, **kwargs)
         bound.apply_defaults()
         named = dict([*bound.arguments.items()][1:]) | bound.kwargs
-        return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[0].decode()[1:-1]
+        return _state.encode([_call_with(self.key, bound.args[1:], named)], "the limit key")[
+            0
+        ].decode()[1:-1]
 
 
-def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf) -> dict[str, str]:
+def limit_labels(
+    state: Mapping[str, Any], *, is_retried: bool = False, wake: float = math.inf
+) -> dict[str, str]:
     """Return the labels of a run's limit. They include the rate only if the run's next grant counts as a start.
 
     That is so for a new run, for a failed run that ``is_retried``, and for a run that sleeps until ``wake`` only because
@@ -112,20 +130,29 @@ def limit_labels(state: Mapping[str, Any], *, is_retried: bool = False, wake: fl
         labels[DEFINITION] = state[DEFINED]
     if "cancelled" in state:
         labels.pop(RATE, None)
-    elif RATE in labels and "waits" not in state and math.isclose(wake, state.get(RATE_WAIT, QUEUED), rel_tol=0, abs_tol=0.1):
+    elif (
+        RATE in labels
+        and "waits" not in state
+        and math.isclose(wake, state.get(RATE_WAIT, QUEUED), rel_tol=0, abs_tol=0.1)
+    ):
         labels["wake"] = "0"
     elif "starts" in state and not is_retried and state.get(RATE_WAIT) != QUEUED:
         labels.pop(RATE, None)
     return labels
 
 
-def _call_with(function: Callable[..., object], args: Sequence[Any], named: Mapping[str, Any]) -> object:
+def _call_with(
+    function: Callable[..., object], args: Sequence[Any], named: Mapping[str, Any]
+) -> object:
     """Call a function with the arguments that its parameters name, or else with as many positional arguments as it takes."""
     try:
         wanted = signature_of(function).parameters.values()
     except (TypeError, ValueError):  # some built-in functions have no signature
         return function(*args[:1])
-    if all(one.name in named and one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in wanted):
+    if all(
+        one.name in named and one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY)
+        for one in wanted
+    ):
         return function(**{one.name: named[one.name] for one in wanted})
     if any(one.kind is one.VAR_POSITIONAL for one in wanted) and inspect.isfunction(function):
         return function(*args)

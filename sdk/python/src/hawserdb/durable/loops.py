@@ -43,10 +43,14 @@ def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[A
     if threading.current_thread() is not threading.main_thread():
         return run_as_guest(_shared_loop_monitor(), execution, workflow)
     with setting(current_tenant, tenant := Tenant(execution)):
-        return _run_until_complete(main_loop_monitor(os.getpid()).loop, _as_tenant(tenant, workflow))
+        return _run_until_complete(
+            main_loop_monitor(os.getpid()).loop, _as_tenant(tenant, workflow)
+        )
 
 
-def run_as_guest(monitor: BlockMonitor, execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def run_as_guest(
+    monitor: BlockMonitor, execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]
+) -> T:
     """Run a workflow on the loop of a monitor, which another thread drives."""
     tenant, outcome = Tenant(execution), Future[T]()
     with setting(current_tenant, tenant), monitor.hosting(tenant, outcome) as guest:
@@ -65,7 +69,10 @@ def is_held_back(run_id: str | None = None) -> bool:
 
 def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a workflow on a loop that ends with it."""
-    with contextlib.closing(BaseLoop()) as loop, setting(current_tenant, tenant := Tenant(execution)):
+    with (
+        contextlib.closing(BaseLoop()) as loop,
+        setting(current_tenant, tenant := Tenant(execution)),
+    ):
         try:
             return _run_until_complete(loop, _as_tenant(tenant, workflow))
         finally:
@@ -106,7 +113,11 @@ async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, 
     try:
         return await workflow()
     finally:
-        if tasks := [task for task in tenant.tasks.all if task is not asyncio.current_task() and task.cancel()]:
+        if tasks := [
+            task
+            for task in tenant.tasks.all
+            if task is not asyncio.current_task() and task.cancel()
+        ]:
             await asyncio.gather(*tasks, return_exceptions=True)
         tenant.close()
 
@@ -120,7 +131,11 @@ def _run_until_complete(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[An
             loop.run_until_complete(asyncio.gather(task, return_exceptions=True))
 
 
-def _submit(loop: asyncio.AbstractEventLoop, workflow: Callable[[], Coroutine[Any, Any, T]], outcome: Future[T]) -> Future[T]:
+def _submit(
+    loop: asyncio.AbstractEventLoop,
+    workflow: Callable[[], Coroutine[Any, Any, T]],
+    outcome: Future[T],
+) -> Future[T]:
     """Start a coroutine on a loop of another thread, unless ``outcome`` is done or cancelled by then. Return ``outcome``."""
     tasks: list[asyncio.Task[None]] = []  # the loop keeps only weak references
 
@@ -137,8 +152,12 @@ def _submit(loop: asyncio.AbstractEventLoop, workflow: Callable[[], Coroutine[An
     def start() -> None:
         if not outcome.done() and outcome.set_running_or_notify_cancel():
             tasks.append(task := loop.create_task(run()))
-            task.add_done_callback(lambda _: settle(outcome.set_exception, asyncio.CancelledError()))  # if it never started
+            task.add_done_callback(
+                lambda _: settle(outcome.set_exception, asyncio.CancelledError())
+            )  # if it never started
 
-    outcome.add_done_callback(lambda _: tasks.clear())  # until then, this reference keeps the task alive
+    outcome.add_done_callback(
+        lambda _: tasks.clear()
+    )  # until then, this reference keeps the task alive
     loop.call_soon_threadsafe(start, context=contextvars.copy_context())
     return outcome

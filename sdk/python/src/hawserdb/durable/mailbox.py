@@ -49,7 +49,10 @@ from .timers import end_suspension
 MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
 FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
 MAX_CONSUMED = 100  # messages that one save can consume
-MIN_POLL, MAX_POLL = 10.0, 900.0  # seconds between two polls of the children; a quarter of the newest child's age
+MIN_POLL, MAX_POLL = (
+    10.0,
+    900.0,
+)  # seconds between two polls of the children; a quarter of the newest child's age
 POLL_PER_CHILD = 0.1  # min seconds between two polls, for each awaited child
 LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
 SKEW = 1.0  # seconds by which the cluster may wake a run early
@@ -110,7 +113,9 @@ class Mailbox:
             if wait.is_ready():
                 fire(changed)
             elif not self._listener:
-                self._listener = threading.Thread(target=self._listen, args=[self._interrupt], name="hawserdb inbox", daemon=True)
+                self._listener = threading.Thread(
+                    target=self._listen, args=[self._interrupt], name="hawserdb inbox", daemon=True
+                )
                 self._listener.start()
         try:
             yield
@@ -139,7 +144,9 @@ class Mailbox:
                     self._poll_children([*self._watchers])
             except HawserError as error:
                 if not interrupt.fired.wait(MAX_PAUSE) and logged != error.code:
-                    log.warning("run %r cannot read its inbox, retrying: %s", self._journal.id, error)
+                    log.warning(
+                        "run %r cannot read its inbox, retrying: %s", self._journal.id, error
+                    )
                     logged = error.code
             finally:
                 self.has_read = True
@@ -150,10 +157,16 @@ class Mailbox:
         if len(journal.consumed) >= MAX_CONSUMED:
             journal.save()
         query = {"after": journal.last_message, "wait_ms": int(1000 * seconds)}
-        page = own._db.call("GET", "messages/" + own.name, query=query, wait=seconds, interrupt=interrupt).json()["messages"]
+        page = own._db.call(
+            "GET", "messages/" + own.name, query=query, wait=seconds, interrupt=interrupt
+        ).json()["messages"]
         with journal.changing:
             for message in map(Message.of, page):
-                if len(journal.consumed) >= MAX_CONSUMED or journal.is_buffer_full or (interrupt and interrupt.fired.is_set()):
+                if (
+                    len(journal.consumed) >= MAX_CONSUMED
+                    or journal.is_buffer_full
+                    or (interrupt and interrupt.fired.is_set())
+                ):
                     break
                 if message.number > journal.last_message:
                     journal.last_message = message.number
@@ -173,7 +186,9 @@ class Mailbox:
         if NOTICE in message.labels:
             self._note_end(message.labels[NOTICE])
         else:
-            self._about.setdefault("inbox", []).append({**_value_of(message), "sent": message.sent_at.timestamp()})
+            self._about.setdefault("inbox", []).append(
+                {**_value_of(message), "sent": message.sent_at.timestamp()}
+            )
             self.wake(MESSAGES)
 
     def _note_end(self, child: str) -> None:
@@ -209,7 +224,9 @@ class Mailbox:
         try:
             version = agent.show().version
             status = version.labels.get(STATUS) if version else None
-            return status in (None, DONE, CANCELLED) or (status == WAITING and bool(failure_of(agent.load())))
+            return status in (None, DONE, CANCELLED) or (
+                status == WAITING and bool(failure_of(agent.load()))
+            )
         except NotFound:
             return True
 
@@ -217,7 +234,10 @@ class Mailbox:
         """Save the run as sleeping until one of some sources changes its count, or until a time."""
         if any(self.count(source) != seen for source, seen in sources.items()):
             return self._journal.save(OPEN)
-        self._about["waits"] = {"for": dict(sources), **({"until": until} if until < math.inf else {})}
+        self._about["waits"] = {
+            "for": dict(sources),
+            **({"until": until} if until < math.inf else {}),
+        }
         return self._journal.save(SLEEPING, min(until, self._next_poll(sources)))
 
     def stop_waiting(self) -> None:
@@ -234,7 +254,9 @@ class Mailbox:
         sources, until = waits["for"], waits.get("until", math.inf)
         self.fetch()
         self._poll_children(sources)
-        if until <= moment + SKEW or any(self.count(source) != seen for source, seen in sources.items()):
+        if until <= moment + SKEW or any(
+            self.count(source) != seen for source, seen in sources.items()
+        ):
             del self._about["waits"]
             return False
         self.suspend(sources, until)

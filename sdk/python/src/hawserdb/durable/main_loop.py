@@ -42,13 +42,18 @@ class MainLoopCall:
     def drive(self, execute: Callable[[LoopRunner, Future[None]], T]) -> T:
         """Call ``execute`` with a runner and a future that stops it, and run the loop until that call has ended."""
         loop, outcome = self._monitor.loop, in_thread(execute, self._run, self._stop)
-        ended = asyncio.wrap_future(done := Future[None](), loop=loop)  # not a task, which the workflow could cancel or await
+        ended = asyncio.wrap_future(
+            done := Future[None](), loop=loop
+        )  # not a task, which the workflow could cancel or await
         outcome.add_done_callback(lambda _: fire(done))
         while not ended.done():
             try:
                 loop.run_until_complete(ended)
             except BaseException as error:
-                if self._interrupt not in (None, error):  # a second Ctrl-C; each task that awaits the first raises it again
+                if self._interrupt not in (
+                    None,
+                    error,
+                ):  # a second Ctrl-C; each task that awaits the first raises it again
                     raise
                 self._on_interrupt(error)
         if self._interrupt:

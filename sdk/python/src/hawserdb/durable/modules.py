@@ -17,11 +17,18 @@ def load(module: str) -> dict[str, AnyWorkflow]:
     except ModuleNotFoundError as error:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
             raise  # the module exists, but imports a missing module
-        sys.exit(f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders")
+        sys.exit(
+            f"module {module!r} not found in the current directory or the installed packages; for orders.py, pass orders"
+        )
     found: dict[str, AnyWorkflow] = {}
     for item in names.values():
-        if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item._declared) is not item._declared:
-            sys.exit(f"module {module!r} has two workflows named {item.full_name!r}; rename one with name=")
+        if (
+            isinstance(item, WorkflowFunction)
+            and found.setdefault(item.full_name, item._declared) is not item._declared
+        ):
+            sys.exit(
+                f"module {module!r} has two workflows named {item.full_name!r}; rename one with name="
+            )
     if not found:
         sys.exit(f"module {module!r} has no function decorated with @durable.workflow")
     return found

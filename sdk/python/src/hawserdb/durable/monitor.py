@@ -38,7 +38,9 @@ def _launcher_of(_pid: int, _lock_type: object) -> Launcher:
 def monitored(execution: Execution) -> Iterator[None]:
     """Monitor an execution for the duration of a block, and then wait for the steps that still run."""
     claim, ended = execution.journal.claim, threading.Event()
-    thread = threading.Thread(target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True)
+    thread = threading.Thread(
+        target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True
+    )
     launcher = _launcher_of(os.getpid(), threading.Lock)
     launcher.add(thread)
     try:
@@ -65,7 +67,12 @@ def _monitor(execution: Execution, ended: threading.Event) -> None:
         while not ended.is_set():
             journal.claim.confirm()
             journal.save_slow_attempt()
-            if execution.is_waiting and execution.is_stopped and execution.attempts and shown < len(journal.questions):
+            if (
+                execution.is_waiting
+                and execution.is_stopped
+                and execution.attempts
+                and shown < len(journal.questions)
+            ):
                 shown = len(journal.questions)
                 journal.save(WAITING, AT_ONCE)  # people see the question while the other steps end
             with execution.lock:
@@ -95,10 +102,17 @@ def _check_attempt(execution: Execution, attempt: Attempt) -> None:
     seconds = execution.now() - attempt.began
     if seconds > SLOW and not attempt.is_slow:
         attempt.is_slow = True
-        log.warning("run %r: step %r has been running for %.0f s", execution.id, attempt.key, seconds)
+        log.warning(
+            "run %r: step %r has been running for %.0f s", execution.id, attempt.key, seconds
+        )
     attempt.overdue += execution.now() > attempt.due
     if attempt.overdue == OVERDUE:
-        log.warning("run %r needs manual intervention: step %r has not finished after %.0f s", execution.id, attempt.key, seconds)
+        log.warning(
+            "run %r needs manual intervention: step %r has not finished after %.0f s",
+            execution.id,
+            attempt.key,
+            seconds,
+        )
         execution.is_waiting = True
         execution.journal.ask(kinds.UNKNOWN_OUTCOME, in_doubt(attempt.key), ())
         execution.abandon(WAITING)

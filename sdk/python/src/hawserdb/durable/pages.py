@@ -18,7 +18,9 @@ from .._engine.journal import Record
 MAX_REPEATED = 8  # records in progress, or changed children, that a save repeats
 
 
-def page_of(number: int, records: Mapping[str, Record], children: Mapping[str, int | None]) -> tuple[str, Record]:
+def page_of(
+    number: int, records: Mapping[str, Record], children: Mapping[str, int | None]
+) -> tuple[str, Record]:
     """Return the key and the entry of a page. Packages of earlier releases ignore it as an optional step."""
     return f"(hawser page {number})", {"optional": True, "page": records, "children": children}
 
@@ -28,7 +30,9 @@ def steps_in(stored: Mapping[str, Record]) -> dict[str, Record]:
     found: dict[str, Record] = {}
     for key, entry in stored.items():
         if "page" in entry:
-            found |= {inner: record for inner, record in entry["page"].items() if inner not in stored}
+            found |= {
+                inner: record for inner, record in entry["page"].items() if inner not in stored
+            }
         else:
             found[key] = entry
     return found

@@ -14,7 +14,9 @@ from dataclasses import dataclass
 
 Counter = Callable[[int], None]  # gets 1 when a wait begins, and -1 when it ends
 
-run_counter: contextvars.ContextVar[Counter | None] = contextvars.ContextVar("hawserdb parking", default=None)
+run_counter: contextvars.ContextVar[Counter | None] = contextvars.ContextVar(
+    "hawserdb parking", default=None
+)
 """Counts the waits of the caller's run."""
 worker_counters: set[Counter] = set()
 """Count the waits on threads that a run has started without its context, for each worker of this process."""
@@ -36,9 +38,17 @@ awaited_runs: set[Awaited] = set()
 
 
 @contextlib.contextmanager
-def awaiting(run_id: str, *, blocks: bool = True, refuse: Callable[[str], object] = lambda _: None) -> Iterator[None]:
+def awaiting(
+    run_id: str, *, blocks: bool = True, refuse: Callable[[str], object] = lambda _: None
+) -> Iterator[None]:
     """Record that the caller waits for a run, which therefore must not depend on an event loop that the caller blocks."""
-    wait = Awaited(run_id, run_of_caller.get(), threading.current_thread() if blocks else None, contextvars.copy_context(), refuse)
+    wait = Awaited(
+        run_id,
+        run_of_caller.get(),
+        threading.current_thread() if blocks else None,
+        contextvars.copy_context(),
+        refuse,
+    )
     awaited_runs.add(wait)
     try:
         yield
@@ -49,7 +59,13 @@ def awaiting(run_id: str, *, blocks: bool = True, refuse: Callable[[str], object
 def counters_of_caller() -> list[Counter]:
     """Return the counters of the workers whose capacity the caller may be using."""
     own = run_counter.get()
-    return [own] if own else [] if threading.current_thread() is threading.main_thread() else [*worker_counters]
+    return (
+        [own]
+        if own
+        else []
+        if threading.current_thread() is threading.main_thread()
+        else [*worker_counters]
+    )
 
 
 @contextlib.contextmanager
@@ -71,5 +87,7 @@ def _forget_workers() -> None:
     awaited_runs.clear()
 
 
-if hasattr(os, "register_at_fork"):  # the workers stay in the parent, and their threads may have held locks
+if hasattr(
+    os, "register_at_fork"
+):  # the workers stay in the parent, and their threads may have held locks
     os.register_at_fork(after_in_child=_forget_workers)

@@ -49,4 +49,6 @@ class Presence:
 
     def close(self) -> None:
         """Release the locks, but do not wait long for a cluster that is down. The locks expire anyway."""
-        concurrent.futures.wait([in_thread(hold.release) for hold in self._holds.values()], RELEASE_TIMEOUT)
+        concurrent.futures.wait(
+            [in_thread(hold.release) for hold in self._holds.values()], RELEASE_TIMEOUT
+        )

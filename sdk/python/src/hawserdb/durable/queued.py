@@ -41,17 +41,28 @@ class ChildClaims:
             concurrent.futures.wait([self._stop], PAUSE)
             raise Busy(f"{owner} executes {child.name!r}")
         lane = labels.get(LIMIT, ""), RATE in labels
-        lock, claimer = self._lanes.setdefault(lane, (threading.Lock(), Claimer(child._db, PREFIX[:-1], self._ttl)))
+        lock, claimer = self._lanes.setdefault(
+            lane, (threading.Lock(), Claimer(child._db, PREFIX[:-1], self._ttl))
+        )
         topics = [Topic(labels[WORKFLOW], limit_definition=definition)]
         with lock:
             try:
-                if not (self._stop.done() or self._is_refused) and (grants := claimer.claim(1, topics, WAIT, agent=child.name)):
+                if not (self._stop.done() or self._is_refused) and (
+                    grants := claimer.claim(1, topics, WAIT, agent=child.name)
+                ):
                     return grants[0]
             except HawserError as error:
-                if error.code not in ("invalid", "unimplemented", "permission_denied"):  # older nodes, or a tenant
+                if error.code not in (
+                    "invalid",
+                    "unimplemented",
+                    "permission_denied",
+                ):  # older nodes, or a tenant
                     raise
                 self._is_refused = True
-                log.warning("run() ignores the limits of its children, because it cannot use their queues: %s", error)
+                log.warning(
+                    "run() ignores the limits of its children, because it cannot use their queues: %s",
+                    error,
+                )
         raise Busy(f"{child.name!r} waits for its limit")
 
     def _interrupt(self, _: object) -> None:
@@ -63,5 +74,9 @@ def await_message(run: Agent, clock: Callable[[], float], stop: Future[None] | N
     """Wait while a suspended run listens for a message or the end of a child, and neither that nor its wake time has come."""
     while not (stop and stop.done()):
         labels = newest(run)[0].labels
-        if LISTEN not in labels or (left := wake_of(labels) - clock()) <= 0 or run._inbox(0, min(left, PAUSE)):
+        if (
+            LISTEN not in labels
+            or (left := wake_of(labels) - clock()) <= 0
+            or run._inbox(0, min(left, PAUSE))
+        ):
             return

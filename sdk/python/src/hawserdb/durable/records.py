@@ -30,7 +30,12 @@ from .appends import Document
 from .pages import page_of, steps_in
 
 POSITIONS = "positions"
-BULKY = ("result", "result_types", "error", "attached")  # the fields of a record that may be large, and rarely change
+BULKY = (
+    "result",
+    "result_types",
+    "error",
+    "attached",
+)  # the fields of a record that may be large, and rarely change
 
 _to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
@@ -50,11 +55,15 @@ class _Entry(NamedTuple):
 class Records:
     """The records of a run's steps, in order. The caller holds the journal's lock, except for ``get``."""
 
-    def __init__(self, stored: Mapping[str, Record], positions: Sequence[int], *, may_reorder: bool) -> None:
+    def __init__(
+        self, stored: Mapping[str, Record], positions: Sequence[int], *, may_reorder: bool
+    ) -> None:
         """Load the records. Without ``may_reorder`` they are stored in their order, as workers of earlier releases expect."""
         self._may_reorder = may_reorder
         self._entries: dict[str, _Entry] = {}
-        self._order: dict[str, None] = {}  # separate from _entries, so that get finds a record while it moves
+        self._order: dict[
+            str, None
+        ] = {}  # separate from _entries, so that get finds a record while it moves
         self._places = itertools.count()
         self._in_progress: set[str] = set()
         self._paged: set[str] = set()  # the records in progress whose newest form is in a page
@@ -67,7 +76,9 @@ class Records:
         keys = [*stored]
         ended = max(len(keys) - len(positions), 0)
         for position, key in zip(reversed(positions), reversed(keys[ended:]), strict=False):
-            keys.insert(min(position, ended), key)  # no record is lost, even if a person has edited the state
+            keys.insert(
+                min(position, ended), key
+            )  # no record is lost, even if a person has edited the state
         for key, record in steps_in({key: stored[key] for key in keys[: len(stored)]}).items():
             self.put(key, record)
 
@@ -87,8 +98,16 @@ class Records:
             inner = self._inner.get(pending.pop(), set()) - found
             found |= inner
             pending += inner
-        found |= {failed for key in found for failed in self._entries[key].record.get("handles", ()) if failed in self._entries}
-        return {key: self._entries[key].record for key in sorted(found, key=lambda key: self._entries[key].place)}
+        found |= {
+            failed
+            for key in found
+            for failed in self._entries[key].record.get("handles", ())
+            if failed in self._entries
+        }
+        return {
+            key: self._entries[key].record
+            for key in sorted(found, key=lambda key: self._entries[key].place)
+        }
 
     def put(self, key: str, record: Record, *, last: bool = False) -> None:
         """Add or replace a record. With ``last`` it moves to the end."""
@@ -98,9 +117,15 @@ class Records:
             start = old.start
         else:
             start = b",\n%b:%b" % (encode(key), encode(bulky)[:-1] if bulky else b"{")
-        others = {name: value for name, value in record.items() if name not in bulky} if bulky else record
+        others = (
+            {name: value for name, value in record.items() if name not in bulky}
+            if bulky
+            else record
+        )
         rest = (b"," if bulky and others else b"") + encode(others)[1:]
-        self._set(key, _Entry(old.place if old and not last else next(self._places), record, start, rest))
+        self._set(
+            key, _Entry(old.place if old and not last else next(self._places), record, start, rest)
+        )
         if "in" in record:
             self._inner.setdefault(record["in"], set()).add(key)
         if "began" in record and "cancelled" not in record:
@@ -121,7 +146,9 @@ class Records:
     def add_page(self, children: Mapping[str, int | None]) -> None:
         """Move the records in progress into a page."""
         keys = sorted(self._in_progress, key=lambda key: self._entries[key].place)
-        name, page = page_of(len(self._pages) + 1, {key: self._entries[key].record for key in keys}, children)
+        name, page = page_of(
+            len(self._pages) + 1, {key: self._entries[key].record for key in keys}, children
+        )
         self._paged.update(keys)
         self._in_progress = set()
         self._pages.add(name)
@@ -136,7 +163,9 @@ class Records:
         if old and old.place != entry.place:
             del self._order[key]
         self._entries[key], self._order[key] = entry, None
-        if self._may_reorder and entry.record.keys().isdisjoint(("result", "error", "cancelled", "optional")):
+        if self._may_reorder and entry.record.keys().isdisjoint(
+            ("result", "error", "cancelled", "optional")
+        ):
             self._in_progress.add(key)
         else:
             self._in_progress.discard(key)
@@ -151,11 +180,17 @@ class Records:
         stale = -1 if first else self._stale
         newest = ((key, self._entries[key]) for key in reversed(self._order))
         changed = itertools.takewhile(lambda item: item[1].place >= stale, newest)
-        ended = [entry for key, entry in changed if key not in self._in_progress and key not in self._paged][::-1]
+        ended = [
+            entry
+            for key, entry in changed
+            if key not in self._in_progress and key not in self._paged
+        ][::-1]
         kept = bisect.bisect_left(self._written, stale)
         self._written[kept:] = [entry.place for entry in ended]
         self._stale = math.inf
-        in_progress = sorted((self._entries[key] for key in self._in_progress), key=operator.attrgetter("place"))
+        in_progress = sorted(
+            (self._entries[key] for key in self._in_progress), key=operator.attrgetter("place")
+        )
         parts = [part for entry in (*ended, *in_progress) for part in (entry.start, entry.rest)]
         if parts and not kept:
             parts[0] = parts[0][1:]

@@ -16,7 +16,9 @@ from .._engine.scope import Scope, Step
 from . import functions
 from .journal import Journal
 
-GRACE = 3.0  # seconds by which a replay may reach a recorded step later than the first execution did
+GRACE = (
+    3.0  # seconds by which a replay may reach a recorded step later than the first execution did
+)
 MAX_LEAD = 60  # the longest lead that is recorded, so that a changed program asks soon
 
 Commands = list[tuple[Step | Scope, Command]]
@@ -28,7 +30,9 @@ class Replay:
     def __init__(self, journal: Journal, clock: Callable[[], float]) -> None:
         self._lock, self._clock = journal.changing, clock
         code = Code(journal.code, functions.Finder().exists, functions.caller_has_line)
-        self._engine = Engine(journal, code, Settings(GRACE, MAX_LEAD), secrets.token_hex(7), clock())
+        self._engine = Engine(
+            journal, code, Settings(GRACE, MAX_LEAD), secrets.token_hex(7), clock()
+        )
         self.root, self.shared = self._engine.root, self._engine.shared
         self.intercept: Callable[[Step | Scope, Event, Commands], Commands] | None = None
         """Gets each applied event under the lock, and returns the commands to execute. For the deploy check and for tests."""
@@ -43,7 +47,9 @@ class Replay:
         found = None
         with self._lock:
             commands = self._engine.apply(subject, event, self._clock())
-            for target, command in self.intercept(subject, event, commands) if self.intercept else commands:
+            for target, command in (
+                self.intercept(subject, event, commands) if self.intercept else commands
+            ):
                 if isinstance(target, Step):
                     target.op.caller.post(command)
                 else:

@@ -31,7 +31,18 @@ from .failure import describe
 from .futures import fire
 from .inspection import RunFailed
 from .invoke import invoke
-from .journal import CANCELLED, DIED, DONE, MAX_DEATHS, OPEN, SET_ASIDE, SLEEPING, WAITING, Journal, failure_question
+from .journal import (
+    CANCELLED,
+    DIED,
+    DONE,
+    MAX_DEATHS,
+    OPEN,
+    SET_ASIDE,
+    SLEEPING,
+    WAITING,
+    Journal,
+    failure_question,
+)
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
@@ -51,7 +62,12 @@ _suspect = threading.Lock()
 
 
 def resume(
-    function: Callable[..., Any], journal: Journal, on_begin: Callable[[Execution], object], runner: LoopRunner, *, retry: bool
+    function: Callable[..., Any],
+    journal: Journal,
+    on_begin: Callable[[Execution], object],
+    runner: LoopRunner,
+    *,
+    retry: bool,
 ) -> None:
     """Call a workflow until it has a result or has cleaned up. Otherwise raise its error, or Stopped.
 
@@ -76,7 +92,9 @@ def resume(
                 result = invoke(function, execution, runner)
             return _succeed(execution, result)
         except BaseException as error:
-            if not isinstance(error, KeyboardInterrupt) and (execution.is_stopped or journal.claim.over.done()):
+            if not isinstance(error, KeyboardInterrupt) and (
+                execution.is_stopped or journal.claim.over.done()
+            ):
                 if execution.is_to_replay and not (execution.is_waiting or execution.error):
                     continue
                 break
@@ -90,7 +108,9 @@ def resume(
             if _is_own_timeout(function, error) or not _is_retried(execution, error, failures):
                 _fail(execution, error)
                 raise
-            log.warning("run %r failed outside its steps, retrying: %s", execution.id, describe(error))
+            log.warning(
+                "run %r failed outside its steps, retrying: %s", execution.id, describe(error)
+            )
             pause = 0 if execution.clock.skips else BODY.pause_after(failures, error)
         _sleep(execution, pause)
         if execution.draining.done():
@@ -102,14 +122,22 @@ def resume(
         if execution.awaited and not execution.is_waiting:
             execution.mailbox.suspend(execution.awaited, execution.wake)
         else:
-            status = WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN
+            status = (
+                WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN
+            )
             journal.save(status, execution.wake, is_last=not execution.error)
         if execution.is_waiting:
-            log.info("run %r is waiting for an answer: %s", execution.id, " | ".join(journal.open_questions()))
+            log.info(
+                "run %r is waiting for an answer: %s",
+                execution.id,
+                " | ".join(journal.open_questions()),
+            )
             if advice := kinds.advice_for(journal.questions):
                 log.warning("run %r differs from its records. %s", execution.id, advice)
         elif execution.wake < math.inf and not execution.awaited:
-            log.info("run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock())
+            log.info(
+                "run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock()
+            )
     raise execution.error or Stopped
 
 
@@ -138,7 +166,9 @@ def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
 
 def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
     """Report whether the workflow is called again after an error."""
-    if isinstance(error, asyncio.CancelledError):  # another run on the loop may have cancelled all tasks
+    if isinstance(
+        error, asyncio.CancelledError
+    ):  # another run on the loop may have cancelled all tasks
         return failures <= RETRIES and not execution.culprits(error) - execution.cancelled
     return not execution.culprits(error) and BODY.repeats(error, failures)
 
@@ -155,8 +185,14 @@ def _mentions_cleanup(function: Callable[..., Any]) -> bool:
     if code is None or "on_cancel" not in code.co_names:
         return False
     instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
-    owners = (first.argval for first, second in itertools.pairwise(instructions) if second.argval == "on_cancel")
-    return any(code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners)
+    owners = (
+        first.argval
+        for first, second in itertools.pairwise(instructions)
+        if second.argval == "on_cancel"
+    )
+    return any(
+        code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners
+    )
 
 
 def _await_former_owner(journal: Journal) -> None:
@@ -164,7 +200,11 @@ def _await_former_owner(journal: Journal) -> None:
     if "cleaning" in journal.about:
         return
     is_running = any("began" in record for record in journal.steps().values())
-    if is_running and (due := journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT)) > journal.clock():
+    if (
+        is_running
+        and (due := journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT))
+        > journal.clock()
+    ):
         journal.save(SLEEPING, due)
         raise Stopped
     journal.about["cleaning"] = True
@@ -176,7 +216,11 @@ def _counted(execution: Execution) -> Iterator[None]:
     journal = execution.journal
     deaths = journal.deaths()
     if deaths >= MAX_DEATHS:
-        log.warning("run %r needs an answer to continue: %d processes died while executing it", execution.id, deaths)
+        log.warning(
+            "run %r needs an answer to continue: %d processes died while executing it",
+            execution.id,
+            deaths,
+        )
         execution.decide(kinds.CRASHED, DIED, ["again"], reason=SET_ASIDE)
         deaths = SUSPECT
     if deaths >= SUSPECT:
@@ -187,7 +231,9 @@ def _counted(execution: Execution) -> Iterator[None]:
             is_saved = journal.count_start(deaths + 1)
         yield
     except BaseException as error:
-        if not (is_saved or isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))):  # a crash without an expired claim
+        if not (
+            is_saved or isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))
+        ):  # a crash without an expired claim
             with contextlib.suppress(HawserError):
                 journal.save()
         raise
@@ -208,7 +254,11 @@ def _with_mailbox(execution: Execution) -> Iterator[None]:
             try:
                 cancel_abandoned(execution)
             except HawserError as error:
-                log.warning("run %r cannot cancel a child for which it no longer waits: %s", execution.id, error)
+                log.warning(
+                    "run %r cannot cancel a child for which it no longer waits: %s",
+                    execution.id,
+                    error,
+                )
 
 
 def _isolate(execution: Execution, timeout: float) -> None:
@@ -248,6 +298,13 @@ def _fail(execution: Execution, error: BaseException) -> None:
     """Ask whether to retry the run, and record which steps a retry would repeat."""
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
-    reason = describe(error).removesuffix(f". {RunFailed.advice}")  # the advice is for the other run, not for this one
-    journal.ask(kinds.FAILED, failure_question(reason[:MAX_REASON].removesuffix(".")), ["again"], reason=reason[:MAX_REASON])
+    reason = describe(error).removesuffix(
+        f". {RunFailed.advice}"
+    )  # the advice is for the other run, not for this one
+    journal.ask(
+        kinds.FAILED,
+        failure_question(reason[:MAX_REASON].removesuffix(".")),
+        ["again"],
+        reason=reason[:MAX_REASON],
+    )
     journal.save(WAITING)

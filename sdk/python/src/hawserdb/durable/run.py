@@ -49,7 +49,9 @@ When = float | datetime.timedelta | datetime.datetime
 MAX_DURATION = 1e9  # seconds
 LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
-current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
+current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar(
+    "hawserdb run", default=None
+)
 """The run of the caller's coroutine workflow, for adapters that are created before their run starts."""
 
 
@@ -61,7 +63,9 @@ class Run:
         """The id with which the run was started."""
         self._own_execution = execution
         self._cleanup: dict[object, StepCall] = {}
-        self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = weakref.WeakKeyDictionary()
+        self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = (
+            weakref.WeakKeyDictionary()
+        )
 
     def _is_in_fork(self) -> bool:
         return os.getpid() != self._own_execution.pid
@@ -69,7 +73,9 @@ class Run:
     @property
     def _execution(self) -> Execution:
         if self._is_in_fork():
-            raise RuntimeError(f"run {self.id!r} cannot be used in a forked process; use the process pool inside of a step")
+            raise RuntimeError(
+                f"run {self.id!r} cannot be used in a forked process; use the process pool inside of a step"
+            )
         return self._own_execution
 
     @overload
@@ -126,8 +132,13 @@ class Run:
             Exception: The recorded error of the function's last attempt.
         """
         if inspect.iscoroutinefunction(call):
-            raise TypeError(f"the function of step {key!r} is a coroutine function; define the workflow with async def")
-        return cast("T", self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)))
+            raise TypeError(
+                f"the function of step {key!r} is a coroutine function; define the workflow with async def"
+            )
+        return cast(
+            "T",
+            self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)),
+        )
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
         """Perform a step of an adapter. Parallel agents with one key are refused, because approvals would not tell them apart."""
@@ -183,10 +194,21 @@ class Run:
         self._perform(self._sleep(until, key))
 
     def _sleep(self, until: When, key: str) -> StepCall:
-        return _waiting(Kind.SLEEP, f"(sleep {key})" if key else SLEEP, is_keyless=not key, deadline=_deadline_of(until))
+        return _waiting(
+            Kind.SLEEP,
+            f"(sleep {key})" if key else SLEEP,
+            is_keyless=not key,
+            deadline=_deadline_of(until),
+        )
 
     def ask(
-        self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None, data: Any = None
+        self,
+        question: str,
+        *,
+        choices: Sequence[Any] = (),
+        timeout: When | None = None,
+        default: Any = None,
+        data: Any = None,
     ) -> Any:
         """Ask a person, and return the answer. While the run waits, it needs no process.
 
@@ -213,9 +235,14 @@ class Run:
     def _number(self, question: str) -> str:
         """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
         execution = self._execution
-        scope, branch = execution.scope(), execution.branch_of(is_side=execution.is_side(branch_of_caller()))
+        scope, branch = (
+            execution.scope(),
+            execution.branch_of(is_side=execution.is_side(branch_of_caller())),
+        )
         if branch.label == UNNUMBERED:
-            execution.labels_of_caller().check_unnumbered_call(str(question), str(question), branch.name)
+            execution.labels_of_caller().check_unnumbered_call(
+                str(question), str(question), branch.name
+            )
             with execution.journal.changing:
                 doubt = scope.doubt_about_question(str(question), branch)
             if doubt:
@@ -224,23 +251,36 @@ class Run:
             return printable(scope.number_question(str(question), branch))
 
     def _ask(
-        self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None, data: Any = None
+        self,
+        question: str,
+        choices: Sequence[Any],
+        timeout: When | None = None,
+        default: Any = None,
+        data: Any = None,
     ) -> Any:
         execution, deadline = self._execution, _timeout_of(timeout)
         scope, is_side = execution.scope(), execution.is_side(branch_of_caller())
         with execution.journal.changing:
             question = text_in_step(execution.journal, question, scope.outer)
             branch = execution.branch_of(is_side=is_side)
-            execution.replay.feed(scope, Asked(question, previous.get() or "", bool(execution.handled()), is_side, branch))
+            execution.replay.feed(
+                scope,
+                Asked(question, previous.get() or "", bool(execution.handled()), is_side, branch),
+            )
         if previous.get() is not None:
             previous.set(name_of_question(question))
         if scope.is_unwinding and not is_answered(execution.journal, question):
             raise Unwound
         try:
-            return execution.ask(kinds.PROGRAM, question, choices, deadline=deadline, default=default)
+            return execution.ask(
+                kinds.PROGRAM, question, choices, deadline=deadline, default=default
+            )
         finally:
             if execution.journal.streams_questions and question in execution.journal.questions:
-                offered = [execution.values.pack("answer", choice, "a choice")["answer"] for choice in choices]
+                offered = [
+                    execution.values.pack("answer", choice, "a choice")["answer"]
+                    for choice in choices
+                ]
                 announce.reached(execution, question, data, offered)
 
     def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
@@ -265,8 +305,16 @@ class Run:
 
     def _receive(self, timeout: When | None, default: Any, key: str) -> StepCall:
         fallback = self._execution.values.pack("result", default, "the default")
-        name = f"(receive {key})" if key and self._execution.journal.format >= 4 else RECEIVE  # earlier formats count receives
-        return _waiting(Kind.RECEIVE, name, is_keyless=name == RECEIVE, deadline=_timeout_of(timeout), default=fallback)
+        name = (
+            f"(receive {key})" if key and self._execution.journal.format >= 4 else RECEIVE
+        )  # earlier formats count receives
+        return _waiting(
+            Kind.RECEIVE,
+            name,
+            is_keyless=name == RECEIVE,
+            deadline=_timeout_of(timeout),
+            default=fallback,
+        )
 
     def call(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Start a child run exactly once, wait for it, and return its result. While the run waits, it needs no process.
@@ -340,14 +388,27 @@ class Run:
         Raises:
             Invalid: The call is inside of a step, where a replay would not reach it.
         """
-        step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True, full_name=f":{key}")
+        step = StepCall(
+            key,
+            call,
+            args,
+            Policy(once, retries, pause, timeout),
+            kwargs,
+            is_keyless=True,
+            full_name=f":{key}",
+        )
         journal, outer = self._execution.journal, self._execution.scope().outer
         if outer:
-            raise Invalid(f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself")
+            raise Invalid(
+                f"on_cancel was called inside step {outer!r} of run {self.id!r}; call it in the workflow itself"
+            )
         if journal.format >= 3:
             journal.about.setdefault("cleanup", True)
         elif not self._cleanup:
-            log.warning("on_cancel has no effect in run %r, which was started by a release before 0.3.0", self.id)
+            log.warning(
+                "on_cancel has no effect in run %r, which was started by a release before 0.3.0",
+                self.id,
+            )
         self._cleanup[token := object()] = step
 
         def remove() -> None:
@@ -360,19 +421,27 @@ class Run:
         return self._execution.scope().is_in_old_part()
 
 
-def _waiting(kind: Kind, name: str, args: Sequence[Any] = (), *, is_keyless: bool = True, **fields: Any) -> StepCall:
+def _waiting(
+    kind: Kind, name: str, args: Sequence[Any] = (), *, is_keyless: bool = True, **fields: Any
+) -> StepCall:
     """Return a step that calls no function."""
     return StepCall(name, lambda: None, args, Policy(), is_keyless=is_keyless, kind=kind, **fields)
 
 
 def _child_step(verb: str, call: ChildCall, child: ChildWait) -> StepCall:
     workflow, args = call.workflow, flatten(call.args, call.kwargs)
-    return _waiting(Kind.CHILD, f"({verb} {workflow.name})", args, child=child, full_name=workflow.full_name)
+    return _waiting(
+        Kind.CHILD, f"({verb} {workflow.name})", args, child=child, full_name=workflow.full_name
+    )
 
 
-def _child_call(workflow: Callee[..., Any], args: Sequence[Any], kwargs: dict[str, Any]) -> ChildCall:
+def _child_call(
+    workflow: Callee[..., Any], args: Sequence[Any], kwargs: dict[str, Any]
+) -> ChildCall:
     if not hasattr(workflow, "_tagged_name"):
-        raise TypeError(f"a child run needs a function that is decorated with @durable.workflow, not {workflow!r}")
+        raise TypeError(
+            f"a child run needs a function that is decorated with @durable.workflow, not {workflow!r}"
+        )
     workflow._check_call("a child run", args, kwargs)
     return ChildCall(workflow, *workflow._normalize(args, kwargs))
 
@@ -410,7 +479,9 @@ def _seconds_of(when: When) -> float:
         return min(when.timestamp(), LAST_DAY)
     seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
     if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_DURATION):
-        raise Invalid(f"the time to wait must be a number of seconds (at most 30 years), a timedelta or a datetime, not {when!r}")
+        raise Invalid(
+            f"the time to wait must be a number of seconds (at most 30 years), a timedelta or a datetime, not {when!r}"
+        )
     return float(seconds)
 
 
@@ -453,7 +524,9 @@ class AsyncRun:
         timeout: float | None = None,
     ) -> T: ...
     @overload
-    async def step(self, key: str, call: Callable[P, Awaitable[T]], *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step(
+        self, key: str, call: Callable[P, Awaitable[T]], *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
     @overload
     async def step(
         self,
@@ -466,7 +539,9 @@ class AsyncRun:
         timeout: float | None = None,
     ) -> T: ...
     @overload
-    async def step(self, key: str, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step(
+        self, key: str, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs
+    ) -> T: ...
     async def step(  # type: ignore[misc]
         self,
         key: str,
@@ -483,9 +558,13 @@ class AsyncRun:
         A function that is not a coroutine function runs on a thread. If asyncio cancels the caller, as
         ``wait_for`` does, the cancellation is recorded and a coroutine without ``once`` is cancelled too.
         """
-        return await self.sync._perform_async(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs))
+        return await self.sync._perform_async(
+            StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)
+        )
 
-    async def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
+    async def _step(
+        self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy
+    ) -> Any:
         return await self.sync._perform_async(StepCall(key, call, args, policy, is_exclusive=True))
 
     async def stream(self, value: Any) -> None:
@@ -497,17 +576,29 @@ class AsyncRun:
         await self.sync._perform_async(self.sync._sleep(until, key))
 
     async def ask(
-        self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None, data: Any = None
+        self,
+        question: str,
+        *,
+        choices: Sequence[Any] = (),
+        timeout: When | None = None,
+        default: Any = None,
+        data: Any = None,
     ) -> Any:
         """Ask a person, and return the answer. See :meth:`durable.Run.ask` for parameters and errors."""
         question = self.sync._number(question)
         self.sync._scheduler().record_cancellations()
         try:
             return self.sync._ask(question, choices, timeout, default, data)
-        except Unwound:  # other branches register their cleanup first, so end as a new operation does
-            return await self.sync._perform_async(_waiting(Kind.STEP, name_of_question(question), is_keyless=False))
+        except (
+            Unwound
+        ):  # other branches register their cleanup first, so end as a new operation does
+            return await self.sync._perform_async(
+                _waiting(Kind.STEP, name_of_question(question), is_keyless=False)
+            )
 
-    async def receive(self, *, timeout: When | None = None, default: Any = None, key: str = "") -> Any:
+    async def receive(
+        self, *, timeout: When | None = None, default: Any = None, key: str = ""
+    ) -> Any:
         """Wait for the run's next message, while other steps continue. See :meth:`durable.Run.receive`.
 
         If asyncio cancels the caller, no message is lost.
@@ -519,12 +610,19 @@ class AsyncRun:
 
         If asyncio cancels the caller, as ``wait_for`` does, the child is cancelled.
         """
-        return cast("T", await self.sync._perform_async(self.sync._call(_child_call(workflow, args, kwargs))))
+        return cast(
+            "T",
+            await self.sync._perform_async(self.sync._call(_child_call(workflow, args, kwargs))),
+        )
 
-    async def spawn(self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncChildRun[T]:
+    async def spawn(
+        self, workflow: Callee[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> AsyncChildRun[T]:
         """Start a child run, but do not wait for it. See :meth:`durable.Run.spawn` for parameters and errors."""
         call = _child_call(workflow, args, kwargs)
-        return AsyncChildRun(self.sync, call, await self.sync._perform_async(self.sync._spawn(call)))
+        return AsyncChildRun(
+            self.sync, call, await self.sync._perform_async(self.sync._spawn(call))
+        )
 
     def on_cancel(
         self,
@@ -538,4 +636,6 @@ class AsyncRun:
         **kwargs: Any,
     ) -> Callable[[], None]:
         """Register a step that runs only if the run is cancelled. See :meth:`durable.Run.on_cancel`; it is not awaited."""
-        return self.sync.on_cancel(key, call, *args, once=once, retries=retries, pause=pause, timeout=timeout, **kwargs)
+        return self.sync.on_cancel(
+            key, call, *args, once=once, retries=retries, pause=pause, timeout=timeout, **kwargs
+        )

@@ -76,7 +76,12 @@ class RunningSteps:
                 marker.save({}, labels={**queue, LIMIT: labels[LIMIT], FINISHED: "true"})
         except HawserError as error:
             hold.release()
-            log.log(logging.WARNING if LIMIT in labels else logging.DEBUG, "run %r cannot keep its slot: %s", run.name, error)
+            log.log(
+                logging.WARNING if LIMIT in labels else logging.DEBUG,
+                "run %r cannot keep its slot: %s",
+                run.name,
+                error,
+            )
             return
         with self._lock:
             self._marker, is_late = marker, not self._count
@@ -88,7 +93,9 @@ class RunningSteps:
         with self._lock:
             marker, self._marker = self._marker, None
         if marker:
-            with contextlib.suppress(HawserError):  # retention removes a marker that remains, because it is finished
+            with contextlib.suppress(
+                HawserError
+            ):  # retention removes a marker that remains, because it is finished
                 if marker.head:
                     marker.delete()
             marker.hold.release()

@@ -42,7 +42,9 @@ class Schedule(abc.ABC):
         """Whether ``since`` is the start of the process, and so differs between workers."""
         self._zone_key = (self.zone.key or "") if isinstance(self.zone, zoneinfo.ZoneInfo) else ""
         shared_since = EPOCH.astimezone(self.zone) if is_from_now else since
-        description = Description(period=period, since=shared_since.isoformat(), zone=self._zone_key, from_now=is_from_now)
+        description = Description(
+            period=period, since=shared_since.isoformat(), zone=self._zone_key, from_now=is_from_now
+        )
         self.text = json.dumps(description, separators=(",", ":"))
         """The stored form, which :func:`parse` reads."""
 
@@ -79,9 +81,17 @@ class Schedule(abc.ABC):
 class _Interval(Schedule):
     """Periods of one length. Periods of whole days keep the local time of ``since``."""
 
-    def __init__(self, length: datetime.timedelta, since: datetime.datetime, *, is_from_now: bool) -> None:
-        if not (isinstance(length, datetime.timedelta) and SECOND <= length <= 36500 * DAY and not length % SECOND):
-            raise Invalid(f"the period must be a timedelta of whole seconds between 1 second and 100 years, not {length!r}")
+    def __init__(
+        self, length: datetime.timedelta, since: datetime.datetime, *, is_from_now: bool
+    ) -> None:
+        if not (
+            isinstance(length, datetime.timedelta)
+            and SECOND <= length <= 36500 * DAY
+            and not length % SECOND
+        ):
+            raise Invalid(
+                f"the period must be a timedelta of whole seconds between 1 second and 100 years, not {length!r}"
+            )
         self._length = length
         self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)
         super().__init__(length // SECOND, self._since, is_from_now=is_from_now)
@@ -128,7 +138,9 @@ class _CronSchedule(Schedule):
         self._first = self._cron.after(since.astimezone(UTC) - SECOND)
         self._offset = since.utcoffset()
         self._expression = " ".join(expression.upper().split())
-        if len(self._expression) > MAX_EXPRESSION:  # parse rejects the digest, but workers still recognize their own schedule
+        if (
+            len(self._expression) > MAX_EXPRESSION
+        ):  # parse rejects the digest, but workers still recognize their own schedule
             self._expression = hashlib.sha256(self._expression.encode()).hexdigest()
         super().__init__(self._expression, since, is_from_now=False)
 
@@ -152,7 +164,9 @@ def declare(period: datetime.timedelta | str, since: datetime.datetime | None) -
     """Return the schedule for the arguments of ``every``, or raise Invalid."""
     since = EPOCH if since is None else since
     if not isinstance(since, datetime.datetime) or since.utcoffset() is None:
-        raise Invalid(f"since must be a datetime with a time zone, so that all workers agree, not {since!r}")
+        raise Invalid(
+            f"since must be a datetime with a time zone, so that all workers agree, not {since!r}"
+        )
     is_from_now = datetime.timedelta() <= datetime.datetime.now(UTC) - since < SECOND
     if isinstance(period, str):
         return _CronSchedule(period, since, is_from_now=is_from_now)

@@ -23,7 +23,9 @@ PENDING = "series-pending"
 LAST_RUN = "series-last-run"
 STARTED_AT = "series-started-at"
 HAS_TIMER = "series-has-timer"
-SCHEDULE = "series-schedule-"  # and a number; the value is a time, a space, and the text of a schedule
+SCHEDULE = (
+    "series-schedule-"  # and a number; the value is a time, a space, and the text of a schedule
+)
 
 MAX_SCHEDULES = 8  # in one record; the missed periods of an older schedule get no run
 MAX_COMPARISONS = 10_000  # in the search for a period that two schedules share
@@ -40,13 +42,19 @@ class Deployed(NamedTuple):
 class Record:
     """The stored state of a series."""
 
-    until: datetime.datetime  # the last period that was started or skipped; microseconds show that there was none yet
+    until: (
+        datetime.datetime
+    )  # the last period that was started or skipped; microseconds show that there was none yet
     owner: str = ""  # the workflow that handled that period
     length: datetime.timedelta | None = None  # of that period
     pending: datetime.datetime | None = None  # the period that a worker has decided to start
-    last_run: datetime.datetime | None = None  # the last period that got a run, if later periods were skipped
+    last_run: datetime.datetime | None = (
+        None  # the last period that got a run, if later periods were skipped
+    )
     started_at: datetime.datetime | None = None  # when the last run was started
-    has_timer: bool = False  # the timer has been created; this is recorded only before the first period
+    has_timer: bool = (
+        False  # the timer has been created; this is recorded only before the first period
+    )
     schedules: tuple[Deployed, ...] = ()  # oldest first
 
     @property
@@ -54,7 +62,9 @@ class Record:
         """Whether ``until`` is a period, and not only the beginning of the series."""
         return not self.until.microsecond
 
-    def first_owed(self, schedule: Schedule, earliest: datetime.datetime, running_since: datetime.datetime) -> datetime.datetime:
+    def first_owed(
+        self, schedule: Schedule, earliest: datetime.datetime, running_since: datetime.datetime
+    ) -> datetime.datetime:
         """Return the first period of a worker's schedule that needs a run, and is not before ``earliest``.
 
         A period before the worker's start needs a run only if the schedule that applied at its time had that period too.
@@ -71,7 +81,9 @@ class Record:
         return schedule.at_or_after(max(earliest, running_since))
 
 
-def _first_shared(one: Schedule, other: Schedule, begin: datetime.datetime, end: datetime.datetime) -> datetime.datetime | None:
+def _first_shared(
+    one: Schedule, other: Schedule, begin: datetime.datetime, end: datetime.datetime
+) -> datetime.datetime | None:
     """Return the first period of both schedules from ``begin`` on, if it is before ``end``."""
     for _ in range(MAX_COMPARISONS):
         period = one.at_or_after(begin)
@@ -89,7 +101,9 @@ def load(agent: Agent) -> Record | None:
     if state is None:
         return None
     if not (isinstance(state, dict) and state.keys() == {"started_until"}):
-        raise Invalid(f"agent {agent.name!r} exists and is not a series; choose another series name")
+        raise Invalid(
+            f"agent {agent.name!r} exists and is not a series; choose another series name"
+        )
     version = agent.show().version
     if not version or version.number != agent.head:
         raise Conflict(f"another worker has saved {agent.name!r}")
@@ -107,7 +121,9 @@ def load(agent: Agent) -> Record | None:
         last_run=time_in(LAST_RUN),
         started_at=time_in(STARTED_AT),
         has_timer=HAS_TIMER in labels,
-        schedules=tuple(Deployed(datetime.datetime.fromisoformat(since), text) for since, text in schedules),
+        schedules=tuple(
+            Deployed(datetime.datetime.fromisoformat(since), text) for since, text in schedules
+        ),
     )
 
 

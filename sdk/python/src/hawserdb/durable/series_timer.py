@@ -31,7 +31,9 @@ from .series import UNREAD, Series, TimerState
 from .workflow import AnyWorkflow
 
 TIMERS = PREFIX + ".series/"
-LOCKS = PREFIX + "series/"  # hawser doctor reports a series whose workers hold several locks, one for each definition
+LOCKS = (
+    PREFIX + "series/"
+)  # hawser doctor reports a series whose workers hold several locks, one for each definition
 MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a series
 WAIT_CHECK = 5 * SECOND  # the same while a period waits for a run, which may end without a worker
 
@@ -39,14 +41,18 @@ WAIT_CHECK = 5 * SECOND  # the same while a period waits for a run, which may en
 class SeriesTimer:
     """Starts the runs of one series when its timer is due, and keeps the timer set. Any thread may call the methods."""
 
-    def __init__(self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]) -> None:
+    def __init__(
+        self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]
+    ) -> None:
         self._hawser, self._workflow, self._is_stopped = hawser, workflow, is_stopped
         self.series = copy.copy(series)  # the declaration may outlive this worker and its cluster
         self.name = TIMERS + series.name
         definition = f"{workflow.full_name} {series.schedule.identity}"
         self.lock = f"{_lock_prefix(series.name)}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
         """The lock that the workers with this definition of the series share."""
-        self._topic = TAGS[0] + workflow.full_name  # as in 0.3.0, so that its workers share the timer
+        self._topic = (
+            TAGS[0] + workflow.full_name
+        )  # as in 0.3.0, so that its workers share the timer
         self._advancing = threading.Lock()  # guards the series
         self._advanced_at = EPOCH
         self._check_at = EPOCH
@@ -61,7 +67,9 @@ class SeriesTimer:
         The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
         """
         moment = self._now()
-        is_stale = moment >= self._advanced_at + (WAIT_CHECK if self.series.is_waiting else MAX_CHECK)
+        is_stale = moment >= self._advanced_at + (
+            WAIT_CHECK if self.series.is_waiting else MAX_CHECK
+        )
         if moment < self._check_at and not is_stale:
             return
         coming, version = self.series.schedule.after(moment), self._read()
@@ -71,7 +79,9 @@ class SeriesTimer:
             coming = self._advance(timer)
             if self._is_stopped():  # the series may not have recorded yet that the timer had ended
                 return
-            is_early_enough = labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
+            is_early_enough = (
+                labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
+            )
             is_left_to_owner = self.series.is_foreign and timer.wake
             if not (is_early_enough or is_left_to_owner or self._try_to_set(coming)):
                 coming = moment  # the worker that has the timer may lack the series
@@ -117,14 +127,22 @@ class SeriesTimer:
         return None
 
     def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
-        return {QUEUE: PREFIX[:-1], TOPIC: self._topic, LISTEN: "false", WAKE: str(millis(due.timestamp()))}
+        return {
+            QUEUE: PREFIX[:-1],
+            TOPIC: self._topic,
+            LISTEN: "false",
+            WAKE: str(millis(due.timestamp())),
+        }
 
     def _set(self, own: Owned, due: datetime.datetime) -> None:
         own.save({"series": self.series.name}, labels=self._labels(due))
 
     def _try_to_set(self, due: datetime.datetime) -> bool:
         """Set the timer unless another worker has claimed it, and report whether the timer was set."""
-        with contextlib.suppress(Busy, OwnershipLost), self._hawser.agent(self.name).claim(timeout=0) as own:
+        with (
+            contextlib.suppress(Busy, OwnershipLost),
+            self._hawser.agent(self.name).claim(timeout=0) as own,
+        ):
             self._set(own, due)
             return True
         return False
@@ -144,8 +162,16 @@ def end_removed(hawser: Hawser, workflows: Sequence[AnyWorkflow]) -> None:
     declared = {name for workflow in workflows for name in workflow._series}
     for timer in hawser.agents(TIMERS.removesuffix("/")):
         name = timer.name.removeprefix(TIMERS)
-        if timer.version and timer.version.labels.get(TOPIC) in topics and name not in declared and not _held_locks(hawser, name):
-            with contextlib.suppress(Busy, OwnershipLost), hawser.agent(timer.name).claim(timeout=0) as own:
+        if (
+            timer.version
+            and timer.version.labels.get(TOPIC) in topics
+            and name not in declared
+            and not _held_locks(hawser, name)
+        ):
+            with (
+                contextlib.suppress(Busy, OwnershipLost),
+                hawser.agent(timer.name).claim(timeout=0) as own,
+            ):
                 end(own)
 
 
@@ -155,7 +181,12 @@ def _lock_prefix(series: str) -> str:
 
 def _held_locks(hawser: Hawser, series: str) -> list[str]:
     """Return one lock for each definition of a series that a running worker has."""
-    return [lock["name"] for lock in hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)}).json()["holdings"]]
+    return [
+        lock["name"]
+        for lock in hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)}).json()[
+            "holdings"
+        ]
+    ]
 
 
 def _state_of(version: Version | None) -> TimerState:

@@ -35,10 +35,16 @@ class Tenant:
     """One execution of a workflow on a loop that outlives it."""
 
     def __init__(self, execution: Execution) -> None:
-        self.execution, self.workflow, self.run_id = execution, execution.journal.workflow_name, execution.id
+        self.execution, self.workflow, self.run_id = (
+            execution,
+            execution.journal.workflow_name,
+            execution.id,
+        )
         self.tasks = execution.tasks
         # With one executor for all runs, the blocking steps of one run could starve the others.
-        self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="asyncio")
+        self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(
+            thread_name_prefix="asyncio"
+        )
 
     def is_outside_of_steps(self, context: contextvars.Context | None = None) -> bool:
         """Report whether the caller, or the code in a context, is the workflow's own code, and not the function of a step."""
@@ -52,10 +58,14 @@ class Tenant:
             executor.shutdown(wait=False)
 
 
-current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar("hawserdb tenant", default=None)
+current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar(
+    "hawserdb tenant", default=None
+)
 
 
-def _create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
+def _create_task(
+    loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any
+) -> asyncio.Task[Any]:
     """Create a task, and record it for its tenant. A task of a step may belong to a client that other runs use too."""
     task = asyncio.Task(coroutine, loop=loop, **kwargs)
     if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
@@ -71,7 +81,10 @@ class BaseLoop(_PlatformLoop):
         self.set_task_factory(_create_task)
 
     def call_soon(  # type: ignore[override]
-        self, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
+        self,
+        callback: Callable[..., object],
+        *args: Any,
+        context: contextvars.Context | None = None,
     ) -> asyncio.Handle:
         """Schedule a callback."""
         context = contextvars.copy_context() if context is None else context
@@ -86,25 +99,39 @@ class BaseLoop(_PlatformLoop):
         return super().call_soon(callback, *args, context=context)
 
     def call_at(  # type: ignore[override]
-        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
+        self,
+        when: float,
+        callback: Callable[..., object],
+        *args: Any,
+        context: contextvars.Context | None = None,
     ) -> asyncio.TimerHandle:
         """Schedule a callback for a time."""
         context = contextvars.copy_context() if context is None else context
         tenant = context.get(current_tenant)
-        if not (tenant and tenant.is_outside_of_steps() and tenant.execution.journal.format >= TIMERS_FORMAT):
+        if not (
+            tenant
+            and tenant.is_outside_of_steps()
+            and tenant.execution.journal.format >= TIMERS_FORMAT
+        ):
             return self._set_timer(when, callback, *args, context=context)
         call_at = functools.partial(self._set_timer, context=context)
-        return tenant.execution.timers.schedule(call_at, self.time, when, lambda: callback(*args), previous.get() or "")
+        return tenant.execution.timers.schedule(
+            call_at, self.time, when, lambda: callback(*args), previous.get() or ""
+        )
 
     def _set_timer(
         self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context
     ) -> asyncio.TimerHandle:
         return super().call_at(when, callback, *args, context=context)
 
-    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
+    def run_in_executor(
+        self, executor: Any, func: Callable[..., Any], *args: Any
+    ) -> asyncio.Future[Any]:  # type: ignore[override]
         """Call a function on a thread."""
         tenant = current_tenant.get()
-        future = super().run_in_executor(executor or (tenant.executor if tenant else None), func, *args)
+        future = super().run_in_executor(
+            executor or (tenant.executor if tenant else None), func, *args
+        )
         if tenant and tenant.is_outside_of_steps():
             tenant.tasks.threads.add(future)
             future.add_done_callback(tenant.tasks.threads.discard)
@@ -112,11 +139,17 @@ class BaseLoop(_PlatformLoop):
 
     if sys.platform != "win32" and sys.version_info < (3, 14):
 
-        async def _make_subprocess_transport(self, *args: Any, **kwargs: Any) -> asyncio.SubprocessTransport:
+        async def _make_subprocess_transport(
+            self, *args: Any, **kwargs: Any
+        ) -> asyncio.SubprocessTransport:
             """Start a subprocess as asyncio does, but without the policy's child watcher, which uvloop's policy lacks."""
             started = self.create_future()
-            transport = asyncio.unix_events._UnixSubprocessTransport(self, *args, waiter=started, **kwargs)  # type: ignore[attr-defined]
-            _child_watcher().add_child_handler(transport.get_pid(), self._child_watcher_callback, transport)  # type: ignore[attr-defined]
+            transport = asyncio.unix_events._UnixSubprocessTransport(
+                self, *args, waiter=started, **kwargs
+            )  # type: ignore[attr-defined]
+            _child_watcher().add_child_handler(
+                transport.get_pid(), self._child_watcher_callback, transport
+            )  # type: ignore[attr-defined]
             try:
                 await started
             except (Exception, asyncio.CancelledError):
@@ -160,7 +193,9 @@ class SharedLoop(BaseLoop):
         self.after_block: Callable[[Call | None], None] = lambda _: None
         self._is_pinged = False
         self._unblocked_at = -math.inf  # the end of the last block
-        self._late: collections.deque[tuple[float, _Timer]] = collections.deque()  # each with its new time
+        self._late: collections.deque[tuple[float, _Timer]] = (
+            collections.deque()
+        )  # each with its new time
 
     def ping(self) -> bool:
         """Report whether the last ping is unanswered, and otherwise send another one. The monitor's thread calls it."""
@@ -182,7 +217,9 @@ class SharedLoop(BaseLoop):
 
     def _drive(self) -> None:
         while True:
-            with contextlib.suppress(SystemExit, KeyboardInterrupt):  # raised in a task, which also has it as its result
+            with contextlib.suppress(
+                SystemExit, KeyboardInterrupt
+            ):  # raised in a task, which also has it as its result
                 self.run_forever()
 
     def _call_soon_for_tenant(
@@ -190,7 +227,9 @@ class SharedLoop(BaseLoop):
     ) -> asyncio.Handle:
         return super()._call_soon_for_tenant(self._dispatch, (context, callback, args), context)
 
-    def _dispatch(self, context: contextvars.Context, callback: Callable[..., object], args: tuple[Any, ...]) -> None:
+    def _dispatch(
+        self, context: contextvars.Context, callback: Callable[..., object], args: tuple[Any, ...]
+    ) -> None:
         tenant, began = context.get(current_tenant), time.monotonic()
         self.call, self.turn = Call(tenant, context) if tenant else None, self.turn + 1
         try:
@@ -213,7 +252,9 @@ class SharedLoop(BaseLoop):
         if not self._late and due <= self.time():
             self._fire(timer)
             return
-        self._late.append((due, timer))  # a timer that has expired after the block queues too, so that timers keep their order
+        self._late.append(
+            (due, timer)
+        )  # a timer that has expired after the block queues too, so that timers keep their order
         if len(self._late) == 1:
             super()._set_timer(due, self._fire_late, context=contextvars.Context())
 
@@ -228,8 +269,14 @@ class SharedLoop(BaseLoop):
         try:
             while timer := self._late.popleft()[1]:
                 timer.context.run(self._fire, timer)
-                if not self._late or self._late[0][0] + GRACE > self.time():  # slow iterations must not starve the timers
+                if (
+                    not self._late or self._late[0][0] + GRACE > self.time()
+                ):  # slow iterations must not starve the timers
                     break
         finally:
             if self._late:
-                super()._set_timer(max(self._late[0][0], self.time()), self._fire_late, context=contextvars.Context())
+                super()._set_timer(
+                    max(self._late[0][0], self.time()),
+                    self._fire_late,
+                    context=contextvars.Context(),
+                )

@@ -76,7 +76,10 @@ def run_until_signal(worker: Worker, greeting: str, restarter: Restarter) -> Non
     while not (received or ended.wait(POLL_INTERVAL)):
         pass
     if received:
-        log.info("received %s: accepting no new runs, and waiting for running steps to finish", signal.Signals(received[0]).name)
+        log.info(
+            "received %s: accepting no new runs, and waiting for running steps to finish",
+            signal.Signals(received[0]).name,
+        )
     outcome.result()
     if deadlocked:
         for number in SIGNALS:  # the restart must not swallow a signal
@@ -91,14 +94,18 @@ def _restore_in_children(handlers: dict[signal.Signals, signal._HANDLER]) -> Non
         return
     masks = threading.local()
 
-    def block() -> None:  # Python discards a signal that a child gets before its handlers are restored
+    def block() -> (
+        None
+    ):  # Python discards a signal that a child gets before its handlers are restored
         masks.before = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
 
     def unblock() -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, masks.before)
 
     def restore() -> None:
-        while handlers:  # restore only once, so that a child can pass its own handlers to its children
+        while (
+            handlers
+        ):  # restore only once, so that a child can pass its own handlers to its children
             number, handler = handlers.popitem()
             signal.signal(number, signal.SIG_DFL if handler is None else handler)
         unblock()

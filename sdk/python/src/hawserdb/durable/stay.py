@@ -23,7 +23,9 @@ class Stay:
         """Return the seconds for which a run waits for a source. They grow with the replay, so that n events cost O(n)."""
         if not self._count_wait or operations < MIN_OPERATIONS:
             return 0
-        return min(PER_OPERATION * operations, MAX_FOR_CHILDREN if has_children else MAX_FOR_MESSAGES)
+        return min(
+            PER_OPERATION * operations, MAX_FOR_CHILDREN if has_children else MAX_FOR_MESSAGES
+        )
 
     def park(self, *, is_parked: bool) -> None:
         """Give the run's thread to other runs, or take it back."""

@@ -49,7 +49,9 @@ T = TypeVar("T")
 
 DONE = events.Done()
 
-Ended = tuple[Any, BaseException | None]  # the value that a call returned, or the error that it raised
+Ended = tuple[
+    Any, BaseException | None
+]  # the value that a call returned, or the error that it raised
 
 
 @dataclass(frozen=True)
@@ -61,9 +63,13 @@ class StepCall:
     args: Sequence[Any]
     policy: Policy
     kwargs: Mapping[str, Any] = field(default_factory=dict)
-    is_keyless: bool = False  # the key is only the function's name, and the arguments identify the step
+    is_keyless: bool = (
+        False  # the key is only the function's name, and the arguments identify the step
+    )
     is_exclusive: bool = False  # as in Operation
-    compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
+    compared: Sequence[Any] | None = (
+        None  # the values that a replay compares, if they are not the arguments as given
+    )
     origin: Origin = Origin()  # noqa: RUF009  # immutable
     full_name: str = ""  # by default that of the function
     portable: Spelling | None = None  # likewise
@@ -74,7 +80,9 @@ class StepCall:
 
     def __post_init__(self) -> None:
         if not callable(self.function):
-            raise TypeError(f"step {self.key!r} requires a function: write step(key, pay, order), not step(key, pay(order))")
+            raise TypeError(
+                f"step {self.key!r} requires a function: write step(key, pay, order), not step(key, pay(order))"
+            )
 
     def arguments(self) -> Sequence[Any]:
         """Return the values that a replay compares."""
@@ -90,7 +98,11 @@ def _identity_of(op: Operation) -> Hashable:
     """Return a value that is equal for operations that only their branches distinguish."""
     if op.has_key:
         return ("key", op.name)
-    return (op.previous, op.deadline) if op.kind is Kind.RECEIVE else (op.function, op.args, op.origin.state)
+    return (
+        (op.previous, op.deadline)
+        if op.kind is Kind.RECEIVE
+        else (op.function, op.args, op.origin.state)
+    )
 
 
 class Step:
@@ -99,7 +111,12 @@ class Step:
     _is_async = False
 
     def __init__(self, execution: Execution, call: StepCall) -> None:
-        self._execution, self._journal, self._call, self.policy = execution, execution.journal, call, call.policy
+        self._execution, self._journal, self._call, self.policy = (
+            execution,
+            execution.journal,
+            call,
+            call.policy,
+        )
         timeout = call.policy.timeout
         self._timeout = timeout if timeout and timeout < threading.TIMEOUT_MAX else None
         self._scope = execution.scope()
@@ -110,17 +127,27 @@ class Step:
         self._woken: Future[None] | None = None  # ends the current wait for a command or a pause
         op = self._operation()
         if op.branch.name.startswith(UNNUMBERED) and op.kind is not Kind.SLEEP:
-            execution.labels_of_caller().check_unnumbered_call(op.name, _identity_of(op), op.branch.name)
+            execution.labels_of_caller().check_unnumbered_call(
+                op.name, _identity_of(op), op.branch.name
+            )
         self._state = scopes.Step(self._scope, op)
         self._feed(events.Reached())
 
     def _operation(self) -> Operation:
         call, execution, run_format = self._call, self._execution, self._journal.format
         arguments, values = call.arguments(), execution.values
-        is_side, function, portable = execution.is_side(branch_of_caller()), call.full_name, call.portable
+        is_side, function, portable = (
+            execution.is_side(branch_of_caller()),
+            call.full_name,
+            call.portable,
+        )
         if not function and call.kind is Kind.STEP:
             function = functions.name_of(call.function)
-            portable = Spelling(functions.name_of(call.function, is_portable=True)) if functions.LAMBDA in function else None
+            portable = (
+                Spelling(functions.name_of(call.function, is_portable=True))
+                if functions.LAMBDA in function
+                else None
+            )
         return Operation(
             kind=call.kind,
             name=printable(str(call.key)),
@@ -171,7 +198,9 @@ class Step:
     def leave(self) -> None:
         """Record that the step no longer runs."""
         self._feed(events.Left())
-        self._state.op.caller = None  # ends the reference cycle, which would keep the arguments alive
+        self._state.op.caller = (
+            None  # ends the reference cycle, which would keep the arguments alive
+        )
         self._execution.note_left()
 
     async def admit(self) -> bool:
@@ -205,7 +234,9 @@ class Step:
         if is_side and self._command is None:
             await self._wait(woken, TICK / 5)
         if self._command is None:
-            self._execution.replay.feed(self._scope, events.Idle(ProgramView(self._execution, self._scope)))
+            self._execution.replay.feed(
+                self._scope, events.Idle(ProgramView(self._execution, self._scope))
+            )
         if not is_side and self._command is None:
             await self._wait(woken, TICK / 5)
 
@@ -221,10 +252,16 @@ class Step:
             case commands.Ask():
                 refusal = Invalid(command.refusal) if command.refusal else None
                 fields = {"missing": command.missing} if command.missing else {}
-                answer = execution.decide(command.kind, command.question, command.choices, refusal, **fields)
+                answer = execution.decide(
+                    command.kind, command.question, command.choices, refusal, **fields
+                )
                 if command.kind == kinds.UNKNOWN_OUTCOME and not (refusal or self._journal.is_copy):
-                    stream.reset_earlier_attempt(self._journal, self.key, self._state.record)  # its chunks may be incomplete
-                return events.Answer(answer if isinstance(answer, str) else "", self._outcome_of(answer, None))
+                    stream.reset_earlier_attempt(
+                        self._journal, self.key, self._state.record
+                    )  # its chunks may be incomplete
+                return events.Answer(
+                    answer if isinstance(answer, str) else "", self._outcome_of(answer, None)
+                )
             case commands.ReadClock():
                 return events.Time(await self._read_clock())
             case commands.SetTimer():
@@ -234,7 +271,9 @@ class Step:
             case commands.CancelChild():
                 await self._ask_cluster(lambda: cancel_abandoned(execution, [self.key]))
             case commands.ReadInbox():
-                with contextlib.suppress(HawserError):  # the receives report that the inbox cannot be read
+                with contextlib.suppress(
+                    HawserError
+                ):  # the receives report that the inbox cannot be read
                     await self._ask_cluster(execution.mailbox.fetch_message)
             case _:
                 try:
@@ -254,7 +293,9 @@ class Step:
                     await self._ask_cluster(mailbox.fetch_message)
                 return events.Time(now)
             case commands.NameChild():
-                return events.ChildNamed(await self._ask_cluster(functools.partial(child.prepare, command.record)))
+                return events.ChildNamed(
+                    await self._ask_cluster(functools.partial(child.prepare, command.record))
+                )
             case commands.StartChild():
                 await self._ask_cluster(child.begin)
             case commands.AwaitChild():
@@ -275,7 +316,9 @@ class Step:
         execution = self._execution
         if execution.draining.done() and (is_interrupted or not self._outer):
             # Stopping unwinds the workflow, which may close clients that running steps still use.
-            while execution.attempts and not (self._outer or self._journal.claim.over.done() or self._blocks_other_branches()):
+            while execution.attempts and not (
+                self._outer or self._journal.claim.over.done() or self._blocks_other_branches()
+            ):
                 await self._wait(Future(), TICK / 5)
             execution.stop()
         execution.check()
@@ -293,8 +336,12 @@ class Step:
         if self._attempt and self.policy.replays:
             execution.is_to_replay = True
             execution.stop()
-        await self._pause(execution.clock() + self.policy.pause_after(failures) if due is None else due)
-        while failures and not self._is_cancelled and (take_start := self._journal.claim.take_start):
+        await self._pause(
+            execution.clock() + self.policy.pause_after(failures) if due is None else due
+        )
+        while (
+            failures and not self._is_cancelled and (take_start := self._journal.claim.take_start)
+        ):
             if (again_at := await self._ask_cluster(take_start)) is None:
                 await self._check()
                 break
@@ -303,8 +350,15 @@ class Step:
     async def _pause(self, due: float, wait: Wait | None = None) -> None:
         if self._is_cancelled:
             return
-        pause = Pause(self.key, due, wait, (asyncio.get_running_loop(), self._scope) if self._is_async else None)
-        parking = parked() if wait and self._outer else contextlib.nullcontext()  # the step around this one keeps its thread
+        pause = Pause(
+            self.key,
+            due,
+            wait,
+            (asyncio.get_running_loop(), self._scope) if self._is_async else None,
+        )
+        parking = (
+            parked() if wait and self._outer else contextlib.nullcontext()
+        )  # the step around this one keeps its thread
         with parking, contextlib.closing(self._execution.pause(pause)) as waits:
             for seconds in waits:
                 self._woken = pause.woken
@@ -328,10 +382,18 @@ class Step:
             await self._stop_if_interrupted(error, is_last=is_last)
             now = 0 if is_last else await self._read_clock()
             if not (is_last or self._is_cancelled):
-                log.warning("run %r: attempt %d of step %r failed, retrying: %s", execution.id, failures, self.key, describe(error))
+                log.warning(
+                    "run %r: attempt %d of step %r failed, retrying: %s",
+                    execution.id,
+                    failures,
+                    self.key,
+                    describe(error),
+                )
                 if self._attempt and self._attempt.output:
                     self._attempt.output.reset()
-                return events.AttemptFailed(describe(error), now + self.policy.pause_after(failures, error))
+                return events.AttemptFailed(
+                    describe(error), now + self.policy.pause_after(failures, error)
+                )
         self._error = error
         return events.Ended(self._attachment() | self._outcome_of(value, error))
 
@@ -343,7 +405,12 @@ class Step:
         if is_last and execution.signal_delay and not execution.draining.done():
             await self._wait(Future(), execution.signal_delay)
         if execution.draining.done():
-            log.warning("run %r: the shutdown interrupted step %r: %s", execution.id, self.key, describe(error))
+            log.warning(
+                "run %r: the shutdown interrupted step %r: %s",
+                execution.id,
+                self.key,
+                describe(error),
+            )
             await self._check(is_interrupted=True)
 
     async def _make_attempt(self, began: dict[str, Any]) -> Ended | None:
@@ -360,7 +427,9 @@ class Step:
         if isinstance(ended, Future):  # the call has timed out, and may continue
             attempt.is_over = True
             if self.policy.once:
-                ended.add_done_callback(lambda late: in_thread(self._record_late, began, late.result()))
+                ended.add_done_callback(
+                    lambda late: in_thread(self._record_late, began, late.result())
+                )
                 execution.decide(kinds.UNKNOWN_OUTCOME, in_doubt(self.key))
             return None, TimeoutError(f"step {self.key!r} timed out after {self._timeout:g} s")
         if ended[1] is not None and not isinstance(ended[1], FAILURES):
@@ -371,7 +440,9 @@ class Step:
             await self._block(stream.stream_of(self._journal).flush)
             if failure := stream.error_of(attempt):
                 return None, failure
-            if attempt.output.error:  # the step keeps its result, and readers must not take a part of its chunks for all
+            if (
+                attempt.output.error
+            ):  # the step keeps its result, and readers must not take a part of its chunks for all
                 attempt.output.reset()
         return ended
 
@@ -396,12 +467,18 @@ class Step:
         if self._scope.shared.has_progressed:
             fire(self._execution.progressed)
         try:
-            await self._block(functools.partial(self._commit, has_result="result" in command.record))
+            await self._block(
+                functools.partial(self._commit, has_result="result" in command.record)
+            )
         except Stopped:
             if command.attempt:
-                is_cut_off = bool(self._attempt and self._attempt.output and self._attempt.output.error)
+                is_cut_off = bool(
+                    self._attempt and self._attempt.output and self._attempt.output.error
+                )
                 late = functools.partial(record_outcome, is_cut_off=is_cut_off)
-                await self._wait(in_thread(late, self._journal, self.key, command.attempt, command.record), None)
+                await self._wait(
+                    in_thread(late, self._journal, self.key, command.attempt, command.record), None
+                )
             raise
 
     def _commit(self, *, has_result: bool) -> None:
@@ -412,7 +489,11 @@ class Step:
                 if not has_result:
                     raise
                 self._journal.put(
-                    self.key, {**self._state.base, "unkept": f"the result of step {self.key!r} is too large for the run"}
+                    self.key,
+                    {
+                        **self._state.base,
+                        "unkept": f"the result of step {self.key!r} is too large for the run",
+                    },
                 )
                 self._journal.save()
             self._journal.claim.confirm()
@@ -423,8 +504,16 @@ class Step:
         if error is not None and self._execution.may_be_shutdown(error):
             return
         if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
-            record = record_of(self._state, self._attachment() | self._outcome_of(value, error), began)
-            record_outcome(self._journal, self.key, began["began"], record, is_cut_off=bool(self._attempt and self._attempt.output))
+            record = record_of(
+                self._state, self._attachment() | self._outcome_of(value, error), began
+            )
+            record_outcome(
+                self._journal,
+                self.key,
+                began["began"],
+                record,
+                is_cut_off=bool(self._attempt and self._attempt.output),
+            )
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
@@ -438,8 +527,12 @@ class Step:
         if "result" in record:
             return execution.restore("result", record)
         error = self._error
-        if error is None or message_of(error) != execution.values.unpack("message", record["error"]):
-            error = unpack_error(record["error"])  # the program gets the same message now as in every replay
+        if error is None or message_of(error) != execution.values.unpack(
+            "message", record["error"]
+        ):
+            error = unpack_error(
+                record["error"]
+            )  # the program gets the same message now as in every replay
             if self._error:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
@@ -461,7 +554,9 @@ class Step:
     async def _invoke(self) -> Ended | Future[Ended] | None:
         """Return the outcome of the call or, after a timeout, a future for that outcome."""
         if self._timeout is None:
-            return self._plain_call()  # on the caller's thread, to which connections and transactions may be bound
+            return (
+                self._plain_call()
+            )  # on the caller's thread, to which connections and transactions may be bound
         future: Future[Ended] = in_thread(self._plain_call)
         await self._wait(future, self._timeout)
         return future.result() if future.done() else future

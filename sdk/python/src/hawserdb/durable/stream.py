@@ -24,7 +24,9 @@ class RunStream:
     def __init__(self, journal: Journal) -> None:
         self._journal = journal
         self.writer = StreamWriter(self._owner, journal.claim.linger)
-        self._count: int = journal.about.get(STREAMED, 0)  # the values outside of steps that were stored or are queued
+        self._count: int = journal.about.get(
+            STREAMED, 0
+        )  # the values outside of steps that were stored or are queued
         self._unchecked: list[Output] = []  # those that are queued
         self.announcing: list[tuple[Output, str, str]] = []
         """The queued announcements, each with the id of its question and its kind. The journal's lock guards the list."""
@@ -56,13 +58,23 @@ class RunStream:
             if STREAMED in journal.about:
                 journal.about[STREAMED] = max(journal.about[STREAMED], count)
             for output, question_id, kind in announcing:
-                if (output, question_id, kind) in self.announcing:  # a concurrent flush may have recorded it
+                if (
+                    output,
+                    question_id,
+                    kind,
+                ) in self.announcing:  # a concurrent flush may have recorded it
                     self.announcing.remove((output, question_id, kind))
                     outputs.append(output)
                     if not output.error:
                         journal.note_announced(question_id, kind)
-        if (error := next((output.error for output in outputs if output.error), None)) and not isinstance(error, OwnershipLost):
-            log.warning("run %r cannot store the values that it has streamed outside of its steps: %s", journal.id, error)
+        if (
+            error := next((output.error for output in outputs if output.error), None)
+        ) and not isinstance(error, OwnershipLost):
+            log.warning(
+                "run %r cannot store the values that it has streamed outside of its steps: %s",
+                journal.id,
+                error,
+            )
 
 
 def stream_of(journal: Journal) -> RunStream:

@@ -51,7 +51,12 @@ def awaits(task: asyncio.Task[Any]) -> Awaits:
     while frame := getattr(coroutine, "cr_frame", None):
         caller, module, function = module, frame.f_globals.get("__name__", ""), frame.f_code.co_name
         coroutine = coroutine.cr_await
-    if module not in ("asyncio.tasks", "asyncio.taskgroups", "asyncio.locks", "asyncio.queues") or caller.startswith("anyio."):
+    if module not in (
+        "asyncio.tasks",
+        "asyncio.taskgroups",
+        "asyncio.locks",
+        "asyncio.queues",
+    ) or caller.startswith("anyio."):
         return Awaits.OUTSIDE  # anyio waits for sockets with asyncio's events
     return {"sleep": Awaits.SLEEP, "acquire": Awaits.LOCK}.get(function, Awaits.TASK)
 
@@ -65,7 +70,9 @@ class Tasks:
         """The calls of ``run_in_executor`` that are in progress."""
         self.scheduled = 0
         """Counts the workflow's callbacks. None of them is ready if an iteration of the loop leaves the count unchanged."""
-        self._free: dict[asyncio.Task[Any], bool] = {}  # the tasks that are in no operation, and whether each has got to work
+        self._free: dict[
+            asyncio.Task[Any], bool
+        ] = {}  # the tasks that are in no operation, and whether each has got to work
 
     def add(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
         """Record a new task."""
@@ -92,5 +99,12 @@ class Tasks:
 
     def has_queued(self) -> bool:
         """Report whether another task waits for a lock, or has not reached any operation and does not just sleep."""
-        others = ((awaits(task), has_begun) for task, has_begun in self._free.items() if task is not asyncio.current_task())
-        return any(wait is Awaits.LOCK or not (has_begun or wait is Awaits.SLEEP) for wait, has_begun in others)
+        others = (
+            (awaits(task), has_begun)
+            for task, has_begun in self._free.items()
+            if task is not asyncio.current_task()
+        )
+        return any(
+            wait is Awaits.LOCK or not (has_begun or wait is Awaits.SLEEP)
+            for wait, has_begun in others
+        )

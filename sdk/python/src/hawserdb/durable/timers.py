@@ -23,7 +23,9 @@ from typing import Any
 from .._engine.journal import short_digest
 
 MAX_RECORDED = 10  # timers after each step; a branch that polls would otherwise fill the journal
-MAX_RECENT = 16  # recorded timers that every save repeats; older ones move into the record of a step
+MAX_RECENT = (
+    16  # recorded timers that every save repeats; older ones move into the record of a step
+)
 RECHECK = 0.05  # seconds between two checks of a timer that is paused
 
 CallAt = Callable[[float, Callable[[], None]], asyncio.TimerHandle]
@@ -50,7 +52,9 @@ class _Timer:
         return not (self.has_fired or (self.handle and self.handle.cancelled()))
 
 
-_enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar("hawserdb timers", default=())
+_enclosing: contextvars.ContextVar[tuple[_Timer, ...]] = contextvars.ContextVar(
+    "hawserdb timers", default=()
+)
 """The timers that the caller's task has set, and those that its parent had set when it created the task."""
 
 
@@ -64,15 +68,26 @@ def end_suspension(about: dict[str, Any], arrival: float) -> None:
 class Timers:
     """The clock of a run, and the timers of one execution. It is used on the thread of the event loop."""
 
-    def __init__(self, about: dict[str, Any], records: Iterable[Mapping[str, Any]], clock: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        about: dict[str, Any],
+        records: Iterable[Mapping[str, Any]],
+        clock: Callable[[], float],
+    ) -> None:
         self._about, self._clock = about, clock
-        self._past = {name: entry for record in records for name, entry in record.get("timers", {}).items()}
+        self._past = {
+            name: entry for record in records for name, entry in record.get("timers", {}).items()
+        }
         self._origin = clock()
         self._counts: collections.Counter[str] = collections.Counter()
-        self._spent: dict[str, int] = {}  # the counts at the last operation that has followed each step
+        self._spent: dict[
+            str, int
+        ] = {}  # the counts at the last operation that has followed each step
         self._timers: list[_Timer] = []
         self._prune_at = MAX_RECORDED
-        self._number = self._before_pause = 0  # the number of the newest timer, and of the newest one at the last pause
+        self._number = self._before_pause = (
+            0  # the number of the newest timer, and of the newest one at the last pause
+        )
         self.fired = 0
         """How many of the timers that outlast a suspension have fired."""
         self._last_delivery = 0.0
@@ -82,7 +97,12 @@ class Timers:
         return round(self._clock() - self._origin, 3)
 
     def schedule(
-        self, call_at: CallAt, loop_time: Callable[[], float], when: float, callback: Callable[[], object], follows: str
+        self,
+        call_at: CallAt,
+        loop_time: Callable[[], float],
+        when: float,
+        callback: Callable[[], object],
+        follows: str,
     ) -> asyncio.TimerHandle:
         """Set a timer for the workflow. ``follows`` is the last step or question of the caller's branch."""
         self._counts[follows] += 1
@@ -90,18 +110,27 @@ class Timers:
         delay = round(when - loop_time(), 3)
         self._number += 1
         timer = _Timer(
-            name, delay, self.now() + delay, callback, lambda seconds, call: call_at(loop_time() + seconds, call), self._number
+            name,
+            delay,
+            self.now() + delay,
+            callback,
+            lambda seconds, call: call_at(loop_time() + seconds, call),
+            self._number,
         )
         timer.is_kept = self._counts[follows] <= self._spent.get(follows, 0) + MAX_RECORDED
         timer.handle = call_at(when, lambda: self._expire(timer))
-        due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(name, (None, 0))
+        due, recorded_delay = self._about.get("timers", {}).get(name) or self._past.get(
+            name, (None, 0)
+        )
         if due is not None and math.isclose(delay, recorded_delay, rel_tol=0.2, abs_tol=0.25):
             timer.due, timer.is_recorded, timer.is_kept = due, True, True
             self._arm(timer)
         self._timers.append(timer)
         if len(self._timers) > self._prune_at:
             self._prune_at = 2 * len(self._pending()) + MAX_RECORDED
-        _enclosing.set((*(other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending), timer))
+        _enclosing.set(
+            (*(other for other in _enclosing.get()[-MAX_RECORDED:] if other.is_pending), timer)
+        )
         return timer.handle
 
     def note_operation(self, follows: str) -> None:
@@ -124,14 +153,22 @@ class Timers:
         timers = self._about.get("timers", {})
         if len(timers) <= MAX_RECENT:
             return {}
-        past = {name: timers.pop(name) for name, entry in [*timers.items()] if entry[0] <= self._last_delivery}
+        past = {
+            name: timers.pop(name)
+            for name, entry in [*timers.items()]
+            if entry[0] <= self._last_delivery
+        }
         self._past |= past
         return {"timers": past} if past else {}
 
     def advance(self, moment: float) -> bool:
         """Advance the clock towards a time. Return True if a recorded timer fired before that time; then call again."""
         recorded = [timer for timer in self._pending() if timer.is_recorded]
-        first = min((timer for timer in recorded if timer.due <= moment), key=lambda timer: timer.due, default=None)
+        first = min(
+            (timer for timer in recorded if timer.due <= moment),
+            key=lambda timer: timer.due,
+            default=None,
+        )
         self._origin -= max((first.due if first else moment) - self.now(), 0)
         if first:
             self._fire(first)
@@ -168,7 +205,10 @@ class Timers:
 
     def seconds_left(self) -> float:
         """Return the seconds until the first timer that outlasts a suspension."""
-        return min((timer.due - self.now() for timer in self._pending() if self._outlasts(timer)), default=math.inf)
+        return min(
+            (timer.due - self.now() for timer in self._pending() if self._outlasts(timer)),
+            default=math.inf,
+        )
 
     def suspend(self, since: float, until: float) -> None:
         """Record the pending timers, and the times of the wall clock between which the run's clock continues without a process."""
@@ -186,7 +226,9 @@ class Timers:
     def forget_last(self) -> None:
         """Forget the timers that are due after the last outcome. They may have failed the run, and a retry gets their full time."""
         if timers := self._about.get("timers"):
-            self._about["timers"] = {name: entry for name, entry in timers.items() if entry[0] <= self._last_delivery}
+            self._about["timers"] = {
+                name: entry for name, entry in timers.items() if entry[0] <= self._last_delivery
+            }
 
     def _pending(self) -> list[_Timer]:
         self._timers = [timer for timer in self._timers if timer.is_pending]
@@ -198,7 +240,11 @@ class Timers:
         timer.early = timer.call_later(timer.due - self.now(), lambda: self._fire_early(timer))
 
     def _arm_next(self) -> None:
-        if timer := min((timer for timer in self._pending() if timer.is_recorded), key=lambda timer: timer.due, default=None):
+        if timer := min(
+            (timer for timer in self._pending() if timer.is_recorded),
+            key=lambda timer: timer.due,
+            default=None,
+        ):
             self._arm(timer)
 
     def _fire_early(self, timer: _Timer) -> None:
@@ -206,7 +252,11 @@ class Timers:
         self._arm_next()
 
     def _expire(self, timer: _Timer) -> None:
-        if timer.is_pending and not timer.is_recorded and (timer.pauses or timer.extension > RECHECK):
+        if (
+            timer.is_pending
+            and not timer.is_recorded
+            and (timer.pauses or timer.extension > RECHECK)
+        ):
             seconds, timer.extension = max(timer.extension, RECHECK), 0
             timer.call_later(seconds, lambda: self._expire(timer))
         else:

@@ -40,7 +40,9 @@ class Trait(NamedTuple):
     portable: str
 
 
-def digests_of(function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool) -> tuple[Digests, Digests]:
+def digests_of(
+    function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool
+) -> tuple[Digests, Digests]:
     """Return the digests of a call, and its portable digests. A function or a class among the arguments belongs to the owner."""
     own = _bound_to(function)
     others: list[Trait] = []
@@ -51,7 +53,10 @@ def digests_of(function: Callable[..., Any], arguments: Sequence[Any], *, is_met
                 (own if is_method and not position else others).extend(_attributes(item))
     if not (own or others):
         return NO_DIGESTS, NO_DIGESTS
-    texts, portable = [trait.text for trait in own + others], [trait.portable for trait in own + others]
+    texts, portable = (
+        [trait.text for trait in own + others],
+        [trait.portable for trait in own + others],
+    )
     digests = _digests(texts, len(own))
     return digests, digests if portable == texts else _digests(portable, len(own))
 
@@ -62,7 +67,13 @@ def _digests(texts: list[str], owned: int) -> Digests:
 
 def items_of(argument: Any) -> Iterator[Any]:
     """Yield the first items of a list or a dict, or else the argument itself."""
-    items = argument.values() if isinstance(argument, dict) else argument if isinstance(argument, (list, tuple)) else [argument]
+    items = (
+        argument.values()
+        if isinstance(argument, dict)
+        else argument
+        if isinstance(argument, (list, tuple))
+        else [argument]
+    )
     return itertools.islice(items, MAX_ITEMS)
 
 
@@ -82,7 +93,10 @@ def _bound_to(function: Callable[..., Any]) -> list[Trait]:
     else:
         traits, values = (
             [],
-            [*closure_of(function), getattr(function, "__self__", None if inspect.isroutine(function) else function)],
+            [
+                *closure_of(function),
+                getattr(function, "__self__", None if inspect.isroutine(function) else function),
+            ],
         )
     return traits + [trait for value in values for trait in (*_label(value), *_attributes(value))]
 
@@ -99,7 +113,10 @@ def _label(value: Any) -> list[Trait]:
     if not callable(value):
         return []
     if isinstance(value, functools.partial):
-        return [_name(value), *(trait for argument in _bound_arguments(value) for trait in _label(argument))]
+        return [
+            _name(value),
+            *(trait for argument in _bound_arguments(value) for trait in _label(argument)),
+        ]
     if isinstance(value, type):
         return [Trait(value.__qualname__, value.__qualname__)]
     return [_name(value)] if inspect.isroutine(value) else []
@@ -112,14 +129,23 @@ def _name(function: Any) -> Trait:
 def _attributes(item: Any) -> list[Trait]:
     """Return the labels of an object's attributes. A dataclass may gain fields with defaults, so those do not count."""
     item = item.__self__ if inspect.ismethod(item) else item
-    if item is None or isinstance(item, (*SIMPLE, type)) or inspect.ismodule(item) or inspect.isroutine(item):
+    if (
+        item is None
+        or isinstance(item, (*SIMPLE, type))
+        or inspect.ismodule(item)
+        or inspect.isroutine(item)
+    ):
         return []
-    values = {slot: getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())} | dict(
-        getattr(item, "__dict__", {})
-    )
+    values = {
+        slot: getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())
+    } | dict(getattr(item, "__dict__", {}))
     defaults = {}
     for field in dataclasses.fields(item) if dataclasses.is_dataclass(item) else ():
-        values[field.name] = getattr(item, field.name, None) if field.default_factory is dataclasses.MISSING else None
+        values[field.name] = (
+            getattr(item, field.name, None)
+            if field.default_factory is dataclasses.MISSING
+            else None
+        )
         defaults[field.name] = _label(field.default)
     labels = ((name, _label(values[name])) for name in sorted(values))
     return [trait for name, label in labels if label != defaults.get(name) for trait in label]

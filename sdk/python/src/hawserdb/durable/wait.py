@@ -24,11 +24,17 @@ from .journal import OPEN, PREFIX, STATUS
 from .parking import awaiting, counters_of_caller, parked
 from .stopped import Stopped
 
-POLL = 0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
+POLL = (
+    0.2  # seconds between two checks of a run on nodes before 0.3.0, which cannot hold the request
+)
 
 
 async def wait_for(
-    agent: Agent, remaining: Callable[[Version, str], float], stop: Future[None] | None = None, *, while_open: float | None = None
+    agent: Agent,
+    remaining: Callable[[Version, str], float],
+    stop: Future[None] | None = None,
+    *,
+    while_open: float | None = None,
 ) -> bytes | None:
     """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
 
@@ -38,7 +44,9 @@ async def wait_for(
     stop, interrupt = stop or Future(), Interrupt(now)
     stop.add_done_callback(lambda _: interrupt.fire())
     query: dict[str, Any] = {} if while_open is None else {"label": f"{STATUS}={OPEN}"}
-    is_parked = not counters_of_caller()  # a worker must not take another run unless this one really has to wait
+    is_parked = (
+        not counters_of_caller()
+    )  # a worker must not take another run unless this one really has to wait
     seconds = (while_open or 0) if is_parked else 0
     refusals: list[str] = []
 
@@ -47,7 +55,9 @@ async def wait_for(
         interrupt.fire()
 
     with contextlib.ExitStack() as stack:
-        stack.enter_context(awaiting(agent.name.removeprefix(PREFIX), blocks=not await can_suspend(), refuse=refuse))
+        stack.enter_context(
+            awaiting(agent.name.removeprefix(PREFIX), blocks=not await can_suspend(), refuse=refuse)
+        )
         while not (stop.done() or refusals):
             found = await _show_later(agent, query, min(seconds, LONG_POLL), interrupt)
             if found is None:
@@ -68,11 +78,17 @@ def newest(agent: Agent) -> tuple[Version, str]:
     return _version_of(agent, _show(agent))
 
 
-async def _show_later(agent: Agent, query: dict[str, Any], seconds: float, interrupt: Interrupt) -> Any:
+async def _show_later(
+    agent: Agent, query: dict[str, Any], seconds: float, interrupt: Interrupt
+) -> Any:
     """Describe an agent when it no longer matches a query, or after some seconds. Return None after the interrupt."""
     query = {**query, "wait_ms": math.ceil(1000 * seconds)}
     try:
-        return (await agent._db._request("GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt)).json()
+        return (
+            await agent._db._request(
+                "GET", "wait/" + agent.name, query=query, wait=seconds, interrupt=interrupt
+            )
+        ).json()
     except HawserError as error:
         if interrupt.fired.is_set():
             return None

@@ -39,7 +39,10 @@ from .stopped import Stopped
 from .workflow import AnyWorkflow
 
 PAUSE = 1.0  # seconds before a retry
-MIN_DELAY, MAX_DELAY = 0.2, 60.0  # seconds for which a run is postponed; half as long again each time
+MIN_DELAY, MAX_DELAY = (
+    0.2,
+    60.0,
+)  # seconds for which a run is postponed; half as long again each time
 GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
 LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
 RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
@@ -65,15 +68,26 @@ class Worker:
     ) -> None:
         grace = checked_grace(grace)
         self._hawser, self._workflows = hawser, list(workflows.values())
-        self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
+        self._grace, self._signal_delay, self._runner = (
+            grace,
+            signal_delay,
+            run_on_new_loop if loop_per_run else None,
+        )
         self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
         self._claims = ClaimLoop(self._claimer)
         self._capacity = Capacity(
-            hawser, self._workflows, threads, self._claims.changed, self._claimer.interrupt, loop_per_run=loop_per_run
+            hawser,
+            self._workflows,
+            threads,
+            self._claims.changed,
+            self._claimer.interrupt,
+            loop_per_run=loop_per_run,
         )
         self._batcher = SaveBatcher(hawser)
         self._clock, self._created_at = hawser._clock, now()
-        self._started_at = math.inf  # the cluster's time at which the worker started; known after the first claim call
+        self._started_at = (
+            math.inf
+        )  # the cluster's time at which the worker started; known after the first claim call
         self._claimer.accepted.add_done_callback(self._record_start)
         self._stopped = threading.Event()
         self._draining: Future[None] = Future()
@@ -92,7 +106,10 @@ class Worker:
         """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
         worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
         block_listeners.add(self._capacity.refresh)
-        maintenance, claims = in_thread(self._maintain), in_thread(self._claims.run, self._offer, self._start, self._pause)
+        maintenance, claims = (
+            in_thread(self._maintain),
+            in_thread(self._claims.run, self._offer, self._start, self._pause),
+        )
         claims.add_done_callback(lambda _: self.stop())
         try:
             self._stopped.wait()
@@ -106,7 +123,9 @@ class Worker:
                     if job.execution:
                         in_thread(_release, job.execution)
                 self._claims.join(RELEASE_TIMEOUT)
-        for ended in concurrent.futures.wait([claims, maintenance], RELEASE_TIMEOUT).done:  # the cluster may be down
+        for ended in concurrent.futures.wait(
+            [claims, maintenance], RELEASE_TIMEOUT
+        ).done:  # the cluster may be down
             ended.result()
 
     def stop(self) -> None:
@@ -122,7 +141,9 @@ class Worker:
     def _maintain(self) -> None:
         """Hold the locks that show the workflows and series of this worker, and keep the timers of the series set."""
         # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
-        concurrent.futures.wait([self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED)
+        concurrent.futures.wait(
+            [self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED
+        )
         names = [tag + one.full_name for one in self._workflows for tag in ("", *TAGS)]
         presence = Presence(self._hawser, names, [timer.lock for timer in self._timers])
         logged: dict[str, str] = {}  # the last error of each job
@@ -135,7 +156,12 @@ class Worker:
             except Exception as error:  # the key function of a limit may raise anything
                 kind = error.code if isinstance(error, HawserError) else type(error).__name__
                 if logged.get(job) != kind:
-                    log.warning("the worker cannot %s, retrying: %s", job, error, exc_info=not isinstance(error, HawserError))
+                    log.warning(
+                        "the worker cannot %s, retrying: %s",
+                        job,
+                        error,
+                        exc_info=not isinstance(error, HawserError),
+                    )
                 logged[job] = kind
 
         try:
@@ -144,7 +170,9 @@ class Worker:
                 attempt("announce its workflows", presence.renew)
                 for timer in self._timers:
                     attempt(f"start the series {timer.series.name!r}", timer.check)
-                self._stopped.wait(PAUSE - (self._clock() + PAUSE / 2) % PAUSE)  # timers fire first, at whole seconds
+                self._stopped.wait(
+                    PAUSE - (self._clock() + PAUSE / 2) % PAUSE
+                )  # timers fire first, at whole seconds
         finally:
             presence.close()
 
@@ -201,7 +229,9 @@ class Worker:
             try:
                 timer.continue_after(job.name)
             except Exception as error:  # the key function of a limit may raise anything; the timer's next check tries again
-                log.warning("the worker cannot start the series %r, retrying: %s", timer.series.name, error)
+                log.warning(
+                    "the worker cannot start the series %r, retrying: %s", timer.series.name, error
+                )
 
     def _report(self, job: Job, grant: Grant, error: BaseException) -> None:
         """Log an error, and avoid a busy loop on a run that cannot be loaded or saved."""
@@ -226,23 +256,38 @@ class Worker:
 
     def _continue(self, job: Job, grant: Grant) -> float:
         """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
-        if any(other.name == job.name and other.claim and not other.claim.over.done() for other in self._capacity.jobs()):
+        if any(
+            other.name == job.name and other.claim and not other.claim.over.done()
+            for other in self._capacity.jobs()
+        ):
             return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
-        if job.workflow in self._capacity.on_shared_loop and is_held_back(job.name.removeprefix(PREFIX)):
+        if job.workflow in self._capacity.on_shared_loop and is_held_back(
+            job.name.removeprefix(PREFIX)
+        ):
             return PAUSE  # the code that blocks the loop waits for other runs, so the worker takes only those
         labels = grant.version.labels
         journal = Journal(grant.own, lambda: grant.load(_state.decode))
         job.claim, grant.own._batcher = journal.claim, self._batcher
         journal.adopt(grant)
-        if labels.get(STATUS) == CANCELLED and not journal.needs_cleanup:  # by 0.2.0, or by a process that died halfway
+        if (
+            labels.get(STATUS) == CANCELLED and not journal.needs_cleanup
+        ):  # by 0.2.0, or by a process that died halfway
             cancel_children(journal)
             journal.save()
             return 0
-        if (left := wake_of(labels) - self._clock()) > SKEW and LISTEN not in labels and not _has_stopped_for_file(journal):
+        if (
+            (left := wake_of(labels) - self._clock()) > SKEW
+            and LISTEN not in labels
+            and not _has_stopped_for_file(journal)
+        ):
             # The cluster offers each waiting run of 0.1.0 for that check.
             return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
         found = self._known_as(grant.topic)
-        same = [workflow for workflow in found if not journal.is_old or workflow._code == journal.about.get("code")]
+        same = [
+            workflow
+            for workflow in found
+            if not journal.is_old or workflow._code == journal.about.get("code")
+        ]
         workflow = (same or found)[0]
         if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
             return _backoff(grant)
@@ -278,7 +323,9 @@ class Worker:
         state, reason = journal.about, ""
         if refusal := workflow._refusal_of(state):
             reason = f"workflow {workflow.name!r} does not accept the run's arguments: {refusal}"
-        elif grant.failures < DECLINE and ("starts" not in state or state.get("started_at", 0) >= self._started_at):
+        elif grant.failures < DECLINE and (
+            "starts" not in state or state.get("started_at", 0) >= self._started_at
+        ):
             try:
                 for name in state.keys() & {"input", "keywords"}:
                     values_of(journal.format).check_restorable(name, state)
@@ -303,6 +350,10 @@ def _has_stopped_for_file(journal: Journal) -> bool:
 def _release(execution: Execution) -> None:
     """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
     steps = ", ".join(map(repr, sorted(execution.running))) or "none"
-    log.warning("releasing run %r at the end of the grace period; steps without a saved outcome: %s", execution.id, steps)
+    log.warning(
+        "releasing run %r at the end of the grace period; steps without a saved outcome: %s",
+        execution.id,
+        steps,
+    )
     execution.journal.claim.linger = RELEASE_TIMEOUT
     execution.hand_over()

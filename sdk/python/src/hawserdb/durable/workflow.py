@@ -102,15 +102,21 @@ class WorkflowFunction(Callee[P, R]):
             )
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the workflow name must be a non-empty string, not {name!r}")
-        if not isinstance(priority, int) or not (isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)):
-            raise Invalid(f"priority must be an integer and limit a positive integer or a Limit, not {priority!r} and {limit!r}")
+        if not isinstance(priority, int) or not (
+            isinstance(limit, Limit | None) or (isinstance(limit, int) and limit > 0)
+        ):
+            raise Invalid(
+                f"priority must be an integer and limit a positive integer or a Limit, not {priority!r} and {limit!r}"
+            )
         self._priority, self._loop_per_run = priority, loop_per_run
         self._streams_questions = stream_questions
         self._max_per_worker = limit if isinstance(limit, int) else None
         self._limit = limit if isinstance(limit, Limit) else None
         self.__doc__ = function.__doc__
         self.name: str = name or function.__name__
-        self.full_name = f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
+        self.full_name = (
+            f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
+        )
         """The name by which workers know its runs: ``module:function``, or the given name after a colon."""
         if is_old(self.full_name):
             self.full_name = f":{name}"
@@ -126,7 +132,9 @@ class WorkflowFunction(Callee[P, R]):
         branching.install(function)
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
-        self._limit_definition = self._limit._definition(self.full_name) if self._limit else NO_LIMIT
+        self._limit_definition = (
+            self._limit._definition(self.full_name) if self._limit else NO_LIMIT
+        )
         self._run_tags: tuple[str, ...] = ()
         self._declared = self  # copies from with_tags keep the workflow that the decorator returned
 
@@ -150,7 +158,9 @@ class WorkflowFunction(Callee[P, R]):
     def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> RunHandle[R]: ...
     @overload
     def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> RunHandle[R]: ...
-    def start(self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any) -> RunHandle[R]:  # type: ignore[misc]  # noqa: A002
+    def start(
+        self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any  # noqa: A002
+    ) -> RunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
         """Start a run, and return at once. A worker executes it: ``python -m hawserdb.durable work MODULE``.
 
         Args:
@@ -173,7 +183,9 @@ class WorkflowFunction(Callee[P, R]):
             self._check_is_same(agent, found, args, kwargs)
         return RunHandle._of(id, hawser)
 
-    def _normalize(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
+    def _normalize(
+        self, args: Sequence[Any], kwargs: dict[str, Any]
+    ) -> tuple[tuple[Any, ...], dict[str, Any]]:
         """Return arguments in a form in which positional and keyword arguments compare equal."""
         if not kwargs:
             return tuple(args), kwargs
@@ -185,11 +197,19 @@ class WorkflowFunction(Callee[P, R]):
         if not self._limit:
             return {}
         try:
-            key = self._limit._key_of(self._function, *_unpack_input(state)) if self._limit.key else ""
+            key = (
+                self._limit._key_of(self._function, *_unpack_input(state))
+                if self._limit.key
+                else ""
+            )
         except Exception as error:
             if strict:
                 raise
-            log.warning("the limit key of workflow %r has failed, so the run counts as one without a key: %r", self.name, error)
+            log.warning(
+                "the limit key of workflow %r has failed, so the run counts as one without a key: %r",
+                self.name,
+                error,
+            )
             key = ""
         return {"limit": self._limit._labels(self.full_name, key), DEFINED: self._limit_definition}
 
@@ -210,7 +230,9 @@ class WorkflowFunction(Callee[P, R]):
         }
         state |= _pack_input(values_of(FORMAT), args, kwargs)
         if not _refusal(self._function, args, kwargs, follow_wrapped=True):
-            state["binds"] = True  # no decorator changes the arguments, so workers can check them against the inner function
+            state["binds"] = (
+                True  # no decorator changes the arguments, so workers can check them against the inner function
+            )
         state |= {"questions": {}, "steps": {}}
         labels = labels_of(self._tagged_name, OPEN)
         try:
@@ -228,13 +250,17 @@ class WorkflowFunction(Callee[P, R]):
             with contextlib.suppress(Conflict, Fenced):
                 agent.save(state, labels=labels, tags=tags)
                 return None
-        while found is None and (found := agent.load(default=None)) is None:  # a deleted run accepts saves only from an owner
+        while (
+            found is None and (found := agent.load(default=None)) is None
+        ):  # a deleted run accepts saves only from an owner
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
                     own.save(state, labels=labels, tags=tags)
         return found
 
-    def _check_is_same(self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+    def _check_is_same(
+        self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]
+    ) -> None:
         """Raise Invalid unless a stored run is a run of this workflow with these arguments."""
         if not isinstance(found, dict) or "input" not in found:
             raise Invalid(f"agent {agent.name!r} is not a durable run; choose another id")
@@ -242,17 +268,28 @@ class WorkflowFunction(Callee[P, R]):
         given, recorded = _pack_input(values, args, kwargs), [found]
         with contextlib.suppress(Invalid):  # a class may have gained a field since
             recorded.append(_pack_input(values, *_unpack_input(found)))
-        is_same = any(all(one.get(name) == given.get(name) for name in ("input", "keywords")) for one in recorded)
+        is_same = any(
+            all(one.get(name) == given.get(name) for name in ("input", "keywords"))
+            for one in recorded
+        )
         if found["workflow"] not in self._names or not is_same:
             run_id, workflow = agent.name.removeprefix(PREFIX), display_name(found["workflow"])
             keywords = f" and {found['keywords']!r}" if "keywords" in found else ""
-            raise Invalid(f"a different run {run_id!r} already exists, of workflow {workflow!r} with {found['input']!r}{keywords}")
+            raise Invalid(
+                f"a different run {run_id!r} already exists, of workflow {workflow!r} with {found['input']!r}{keywords}"
+            )
 
     @overload
-    async def start_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> AsyncRunHandle[R]: ...
+    async def start_async(
+        self, id: str, *args: P.args, **kwargs: P.kwargs
+    ) -> AsyncRunHandle[R]: ...
     @overload
-    async def start_async(self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any) -> AsyncRunHandle[R]: ...
-    async def start_async(self, id: str, *args: Any, hawser: AnyHawser = None, **kwargs: Any) -> AsyncRunHandle[R]:  # type: ignore[misc]  # noqa: A002
+    async def start_async(
+        self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any
+    ) -> AsyncRunHandle[R]: ...
+    async def start_async(
+        self, id: str, *args: Any, hawser: AnyHawser = None, **kwargs: Any  # noqa: A002
+    ) -> AsyncRunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
         """Start a run, and return a handle to it. See :meth:`durable.WorkflowFunction.start` for parameters and errors."""
         await _call(functools.partial(self.start, id, *args, hawser=sync_client(hawser), **kwargs))
         return AsyncRunHandle._of(id, sync_client(hawser))
@@ -286,9 +323,13 @@ class WorkflowFunction(Callee[P, R]):
             Invalid: The name is empty, the period is invalid, or ``since`` has no time zone.
         """
         if self._run_tags:
-            raise Invalid(f"the runs of the series {name!r} cannot have tags; call every() without with_tags()")
+            raise Invalid(
+                f"the runs of the series {name!r} cannot have tags; call every() without with_tags()"
+            )
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
-        series = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
+        series = Series(
+            name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running
+        )
         if name in self._series and self._series[name].schedule.text != series.schedule.text:
             log.error(
                 "workflow %r has two schedules for the series %r, and only the last one applies; give each its own name",
@@ -337,11 +378,17 @@ class WorkflowFunction(Callee[P, R]):
             Exception: The error that ended the workflow, or an error of ``start``.
         """
         if inspect.iscoroutinefunction(self._function) and _is_in_loop():
-            raise TypeError(f"this call would block the event loop; use await {self.name}.run_async(...)")
+            raise TypeError(
+                f"this call would block the event loop; use await {self.name}.run_async(...)"
+            )
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
         execute = functools.partial(self._execute, agent_of(id, hawser), ttl, skip_time)
-        if inspect.iscoroutinefunction(self._function) and not self._loop_per_run and is_main_thread():
+        if (
+            inspect.iscoroutinefunction(self._function)
+            and not self._loop_per_run
+            and is_main_thread()
+        ):
             return MainLoopCall(id).drive(execute)
         return execute()
 
@@ -370,7 +417,9 @@ class WorkflowFunction(Callee[P, R]):
         client = client_of(sync_client(hawser))
         await self.start_async(id, *args, hawser=client, **kwargs)
         runner = runner_of(asyncio.get_running_loop())
-        return await await_thread(lambda stop: self._execute(agent_of(id, client), ttl, skip_time, runner, stop))
+        return await await_thread(
+            lambda stop: self._execute(agent_of(id, client), ttl, skip_time, runner, stop)
+        )
 
     def _execute(
         self,
@@ -393,8 +442,12 @@ class WorkflowFunction(Callee[P, R]):
 
         def run_child(workflow: AnyWorkflow, child: str) -> None:
             if child not in children or children[child].done():
-                execute = functools.partial(workflow._execute, agent_of(child, client_of(agent._db)), ttl, skip_time)
-                children[child] = contextvars.Context().run(in_thread, execute, runner, ended, claims if workflow._limit else None)
+                execute = functools.partial(
+                    workflow._execute, agent_of(child, client_of(agent._db)), ttl, skip_time
+                )
+                children[child] = contextvars.Context().run(
+                    in_thread, execute, runner, ended, claims if workflow._limit else None
+                )
 
         def on_begin(execution: Execution) -> None:
             nonlocal executions
@@ -403,9 +456,13 @@ class WorkflowFunction(Callee[P, R]):
             execution.run_child, execution.journal.claim.gives_way = run_child, gives_way
 
         def remaining(version: Version, _: str) -> float:
-            is_due = version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels  # it waits in this process
+            is_due = (
+                version.labels.get(STATUS) in (DONE, CANCELLED) or LISTEN in version.labels
+            )  # it waits in this process
             left = 0 if is_due else wake_of(version.labels) - clock()
-            return min(left, POLL) if clock.cluster.is_test else left  # each response reports the time of a test clock
+            return (
+                min(left, POLL) if clock.cluster.is_test else left
+            )  # each response reports the time of a test clock
 
         try:
             is_first = True
@@ -416,24 +473,41 @@ class WorkflowFunction(Callee[P, R]):
                         await_message(agent, clock, stop)
                     if not is_first:
                         block(wait_for(agent, remaining, stop))
-                    with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
+                    with (
+                        contextlib.suppress(Stopped, OwnershipLost),
+                        contextlib.ExitStack() as stack,
+                    ):
                         try:
                             grant = queue.claim(agent, self._limit_definition) if queue else None
-                            own = grant.own if grant else stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
+                            own = (
+                                grant.own
+                                if grant
+                                else stack.enter_context(
+                                    agent.claim(ttl=ttl, timeout=PAUSE if stop else None)
+                                )
+                            )
                         except Busy:
                             continue
                         if grant:
                             stack.callback(grant.release)
                         is_first = False
-                        return self._continue(own, on_begin, runner, retry=not (executions or queue), grant=grant)
+                        return self._continue(
+                            own, on_begin, runner, retry=not (executions or queue), grant=grant
+                        )
                 except HawserError as error:
-                    if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
+                    if (
+                        error.retry == "never" or executions != before
+                    ):  # otherwise it is an outage, not the workflow's error
                         raise
-                    log.warning("retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error)
+                    log.warning(
+                        "retrying run %r shortly: %s", agent.name.removeprefix(PREFIX), error
+                    )
                     time.sleep(PAUSE)
             raise Stopped
         finally:
-            fire(ended)  # children that are still active finish their steps, and are left to a worker or a later call
+            fire(
+                ended
+            )  # children that are still active finish their steps, and are left to a worker or a later call
             concurrent.futures.wait(children.values())
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
@@ -443,18 +517,32 @@ class WorkflowFunction(Callee[P, R]):
         """
         return cast("R", block(await_result(id, timeout, hawser, waits_for_again=timeout is None)))
 
-    async def result_async(self, id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> R:  # noqa: A002
+    async def result_async(
+        self, id: str, *, timeout: float | None = None, hawser: AnyHawser = None  # noqa: A002
+    ) -> R:  # noqa: A002, RUF100
         """Wait until a run is done, and return its result. See :meth:`durable.WorkflowFunction.result`."""
-        return cast("R", await _poll(await_result(id, timeout, sync_client(hawser), waits_for_again=timeout is None)))
+        return cast(
+            "R",
+            await _poll(
+                await_result(id, timeout, sync_client(hawser), waits_for_again=timeout is None)
+            ),
+        )
 
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
         if reason := _refusal(self._function, args, kwargs, follow_wrapped=False):
-            raise TypeError(f"workflow {self.name!r} does not accept the arguments of {caller}: {reason}")
+            raise TypeError(
+                f"workflow {self.name!r} does not accept the arguments of {caller}: {reason}"
+            )
 
     def _refusal_of(self, state: Mapping[str, Any]) -> str:
         """Return why the function cannot take the arguments of a stored run, or an empty string."""
-        return _refusal(self._function, state["input"], state.get("keywords", {}), follow_wrapped="binds" in state)
+        return _refusal(
+            self._function,
+            state["input"],
+            state.get("keywords", {}),
+            follow_wrapped="binds" in state,
+        )
 
     def _continue(
         self,
@@ -474,7 +562,14 @@ class WorkflowFunction(Callee[P, R]):
             raise RunCancelled.of(journal.id, journal.about)
         return Values().unpack("result", journal.about, strict=False)
 
-    def _resume(self, journal: Journal, on_begin: Callable[[Execution], object], runner: LoopRunner | None, *, retry: bool) -> None:
+    def _resume(
+        self,
+        journal: Journal,
+        on_begin: Callable[[Execution], object],
+        runner: LoopRunner | None,
+        *,
+        retry: bool,
+    ) -> None:
         """Execute a run until it is done or has cleaned up. Otherwise raise its error, or Stopped."""
         propagate_cancellation(journal)
         if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
@@ -483,7 +578,13 @@ class WorkflowFunction(Callee[P, R]):
             resume(self._function, journal, on_begin, runner, retry=retry)
 
 
-def _refusal(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], *, follow_wrapped: bool) -> str:
+def _refusal(
+    function: Callable[..., Any],
+    args: Sequence[Any],
+    kwargs: Mapping[str, Any],
+    *,
+    follow_wrapped: bool,
+) -> str:
     """Return why a workflow's function cannot take some arguments, or an empty string."""
     try:
         signature_of(function, follow_wrapped=follow_wrapped).bind(None, *args, **kwargs)
@@ -493,11 +594,15 @@ def _refusal(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[
 
 
 def _pack_input(values: Values, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
-    return values.pack("input", args, "the input") | (values.pack("keywords", kwargs, "the input") if kwargs else {})
+    return values.pack("input", args, "the input") | (
+        values.pack("keywords", kwargs, "the input") if kwargs else {}
+    )
 
 
 def _unpack_input(state: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:
-    return Values().unpack("input", state), Values().unpack("keywords", state) if "keywords" in state else {}
+    return Values().unpack("input", state), Values().unpack(
+        "keywords", state
+    ) if "keywords" in state else {}
 
 
 AnyWorkflow = WorkflowFunction[..., Any]
@@ -507,7 +612,9 @@ class Marker(Protocol):
     """The decorator that :func:`durable.workflow` returns if it gets only options."""
 
     @overload
-    def __call__(self, function: Callable[Concatenate[AsyncRun, P], Coroutine[Any, Any, R]]) -> WorkflowFunction[P, R]: ...
+    def __call__(
+        self, function: Callable[Concatenate[AsyncRun, P], Coroutine[Any, Any, R]]
+    ) -> WorkflowFunction[P, R]: ...
     @overload
     def __call__(self, function: Callable[Concatenate[Run, P], R]) -> WorkflowFunction[P, R]: ...
 
@@ -585,14 +692,18 @@ def workflow(
         Invalid: An option is out of range.
     """
     if function is None:
-        return lambda function: WorkflowFunction(function, name, priority, limit, loop_per_run, stream_questions)
+        return lambda function: WorkflowFunction(
+            function, name, priority, limit, loop_per_run, stream_questions
+        )
     return WorkflowFunction(function, name, priority, limit, loop_per_run, stream_questions)
 
 
 def _code_of(function: Callable[..., Any]) -> str:
     """Return the digest of a function's file that 0.1.0 kept with each run, empty if there is no file."""
     try:
-        return hashlib.sha256(pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()).hexdigest()[:16]
+        return hashlib.sha256(
+            pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()
+        ).hexdigest()[:16]
     except (OSError, TypeError):
         return ""
 

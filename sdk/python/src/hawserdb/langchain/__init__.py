@@ -33,7 +33,13 @@ from . import compat
 with compat.RELEASE.checked({}):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
     from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
-    from langchain_core.messages import BaseMessage, SystemMessage, ToolMessage, messages_from_dict, messages_to_dict
+    from langchain_core.messages import (
+        BaseMessage,
+        SystemMessage,
+        ToolMessage,
+        messages_from_dict,
+        messages_to_dict,
+    )
     from langchain_core.outputs import ChatGeneration, LLMResult
     from langchain_core.runnables.config import merge_configs, var_child_runnable_config
     from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
@@ -50,7 +56,9 @@ MODEL = "the middleware after HawserMiddleware"  # the name in errors for the on
 Result = ToolMessage | Command[Any]
 
 _by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
-_patching = threading.Lock()  # a worker starts runs on several threads, and a method that is wrapped twice records twice
+_patching = (
+    threading.Lock()
+)  # a worker starts runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
@@ -63,12 +71,23 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     stream while the model writes it.
     """
 
-    def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent", stream: bool = False) -> None:
+    def __init__(
+        self,
+        run: Run | AsyncRun,
+        *,
+        ask: Collection[str] = (),
+        key: str = "agent",
+        stream: bool = False,
+    ) -> None:
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
         self._counts: collections.Counter[str] = collections.Counter()
-        self._decisions: dict[tuple[int, str, str], bool] = {}  # whether each call that needs an approval may run
+        self._decisions: dict[
+            tuple[int, str, str], bool
+        ] = {}  # whether each call that needs an approval may run
         self._is_replaying = True  # the last response of the model came from a record
-        self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
+        self._state: dict[
+            str, Any
+        ] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
         token = secrets.token_hex(8)
         _by_token[token] = self
@@ -76,7 +95,9 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         with _patching:
             _record_other_calls()
 
-    def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
+    def wrap_model_call(
+        self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]
+    ) -> ModelResponse[Any]:
         """Return the recorded response, or call the model."""
 
         def ask(_: Any) -> Any:
@@ -110,9 +131,15 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         if not self._decisions.get(decision, True):
             return _refusal(request)
         step = self._tracked(run, f"tool {request.tool_call['name']!r}", request)
-        return _result(step.call(_key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]))
+        return _result(
+            step.call(
+                _key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]
+            )
+        )
 
-    async def awrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Awaitable[Result]]) -> Result:
+    async def awrap_tool_call(
+        self, request: ToolCallRequest, handler: Callable[..., Awaitable[Result]]
+    ) -> Result:
         """Return the recorded result, or call the tool."""
 
         async def call(_: Any) -> Any:
@@ -136,7 +163,9 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             call = _call_of(request)  # only its arguments show that a call repeats a refused call
         except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
             call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
-        if self._is_replaying and Approvals(self._run).has_skipped_question(call):  # as if HumanInTheLoopMiddleware was removed
+        if self._is_replaying and Approvals(self._run).has_skipped_question(
+            call
+        ):  # as if HumanInTheLoopMiddleware was removed
             return True
         return Approvals(self._run).recorded(call) is Recorded.QUESTION
 
@@ -148,21 +177,32 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         if not self._stream:
             return contextlib.nullcontext()
         calls = ModelCalls(StepText())
-        config = merge_configs(var_child_runnable_config.get(), {"callbacks": [TokenHandler(lambda _: calls)]})
+        config = merge_configs(
+            var_child_runnable_config.get(), {"callbacks": [TokenHandler(lambda _: calls)]}
+        )
         return setting(var_child_runnable_config, config)
 
-    def _tracked(self, run: Run | AsyncRun, label: str, request: ModelRequest[Any] | ToolCallRequest) -> TrackedStep:
+    def _tracked(
+        self, run: Run | AsyncRun, label: str, request: ModelRequest[Any] | ToolCallRequest
+    ) -> TrackedStep:
         self._state.update(request.state if isinstance(request.state, Mapping) else {})
-        return TrackedStep(run, label, context=getattr(request.runtime, "context", None), state=self._state)
+        return TrackedStep(
+            run, label, context=getattr(request.runtime, "context", None), state=self._state
+        )
 
     def _asked(self, request: ModelRequest[Any]) -> list[Any]:
-        return self._compared([*([request.system_message] if request.system_message else []), *request.messages])
+        return self._compared(
+            [*([request.system_message] if request.system_message else []), *request.messages]
+        )
 
     def _compared(self, messages: list[BaseMessage]) -> list[Any]:
         """Return the parts of messages that must be the same on replay. Ids change, and system prompts may, as a date does."""
         if ignores_instructions(self._blocking):
             messages = [message for message in messages if not _is_instruction(message)]
-        return [{**dumped, "data": {**dumped["data"], "id": None}} for dumped in messages_to_dict(messages)]
+        return [
+            {**dumped, "data": {**dumped["data"], "id": None}}
+            for dumped in messages_to_dict(messages)
+        ]
 
     @property
     def _blocking(self) -> Run:
@@ -216,11 +256,17 @@ def _record_other_calls() -> None:
 
     def dump(result: LLMResult) -> Any:
         return [
-            messages_to_dict([item.message for item in batch if isinstance(item, ChatGeneration)]) for batch in result.generations
+            messages_to_dict([item.message for item in batch if isinstance(item, ChatGeneration)])
+            for batch in result.generations
         ]
 
     def load(record: Any) -> LLMResult:
-        return LLMResult(generations=[[ChatGeneration(message=item) for item in messages_from_dict(batch)] for batch in record])
+        return LLMResult(
+            generations=[
+                [ChatGeneration(message=item) for item in messages_from_dict(batch)]
+                for batch in record
+            ]
+        )
 
     def recorded(call: Callable[[], LLMResult], messages: list[list[BaseMessage]]) -> LLMResult:
         if not (record := _other_call()):
@@ -229,7 +275,9 @@ def _record_other_calls() -> None:
         compared = [middleware._compared(batch) for batch in messages]
         return load(middleware._blocking._step(key, lambda _: dump(call()), [compared], Policy()))
 
-    async def arecorded(call: Callable[[], Awaitable[LLMResult]], messages: list[list[BaseMessage]]) -> LLMResult:
+    async def arecorded(
+        call: Callable[[], Awaitable[LLMResult]], messages: list[list[BaseMessage]]
+    ) -> LLMResult:
         if not (record := _other_call()) or not isinstance(record[0]._run, AsyncRun):
             return await call()
         middleware, key = record
@@ -252,11 +300,17 @@ def _answer(request: ModelRequest[Any], recorded: Any) -> ModelResponse[Any]:
 
 
 def _dump(response: ModelResponse[Any]) -> dict[str, Any]:
-    return {"messages": messages_to_dict(response.result), "structured": response.structured_response}
+    return {
+        "messages": messages_to_dict(response.result),
+        "structured": response.structured_response,
+    }
 
 
 def _is_instruction(message: BaseMessage) -> bool:
-    return isinstance(message, SystemMessage) or getattr(message, "role", None) in ("system", "developer")
+    return isinstance(message, SystemMessage) or getattr(message, "role", None) in (
+        "system",
+        "developer",
+    )
 
 
 def _key(request: ToolCallRequest) -> str:
@@ -270,7 +324,12 @@ def _call_of(request: ToolCallRequest) -> ToolCall:
 
 def _refusal(request: ToolCallRequest) -> ToolMessage:
     call = request.tool_call
-    return ToolMessage("A person has refused this call.", name=call["name"], tool_call_id=call["id"], status="error")
+    return ToolMessage(
+        "A person has refused this call.",
+        name=call["name"],
+        tool_call_id=call["id"],
+        status="error",
+    )
 
 
 def _plain(result: Result) -> Any:
@@ -283,7 +342,9 @@ def _plain(result: Result) -> Any:
 
 def _result(recorded: dict[str, Any]) -> Result:
     if recorded["type"] == "command":
-        command: Command[Any] = COMMANDS.loads_typed((recorded["kind"], base64.b64decode(recorded["data"])))
+        command: Command[Any] = COMMANDS.loads_typed(
+            (recorded["kind"], base64.b64decode(recorded["data"]))
+        )
         return command
     [message] = messages_from_dict([recorded])
     assert isinstance(message, ToolMessage)  # noqa: S101

@@ -14,7 +14,10 @@ from .._adapters.release import Release
 
 RELEASE = Release("LangChain", "langchain", "1.7.0")
 LANGGRAPH = Release("LangGraph", "langgraph", "1.3.5")
-PARTS = {f"langchain_core.language_models.BaseChatModel.{name}": "self messages" for name in ("generate", "agenerate")}
+PARTS = {
+    f"langchain_core.language_models.BaseChatModel.{name}": "self messages"
+    for name in ("generate", "agenerate")
+}
 
 with LANGCHAIN_CORE.checked(PARTS):
     from langchain_core.language_models import BaseChatModel
@@ -45,7 +48,11 @@ def wrap_chat_models(
         return around(functools.partial(generate, self, messages, *args, **kwargs), messages)
 
     @functools.wraps(agenerate)
-    async def awrapped(self: BaseChatModel, messages: Batches, *args: Any, **kwargs: Any) -> LLMResult:
-        return await around_async(functools.partial(agenerate, self, messages, *args, **kwargs), messages)
+    async def awrapped(
+        self: BaseChatModel, messages: Batches, *args: Any, **kwargs: Any
+    ) -> LLMResult:
+        return await around_async(
+            functools.partial(agenerate, self, messages, *args, **kwargs), messages
+        )
 
     BaseChatModel.generate, BaseChatModel.agenerate = wrapped, awrapped  # type: ignore[method-assign]

@@ -38,14 +38,33 @@ def main() -> None:
         description="Serve graphs, or copy threads from a PostgreSQL or SQLite checkpointer to the cluster at $HAWSER_URL.",
     )
     commands = parser.add_subparsers(dest="command", required=True)
-    copying = commands.add_parser("copy", help="copy threads with their history; a repeated copy transfers only new data")
-    copying.add_argument("--dry-run", action="store_true", help="only report how much would be copied")
-    verifying = commands.add_parser("verify", help="compare each checkpoint with its copy; exit code 1 if they differ")
+    copying = commands.add_parser(
+        "copy", help="copy threads with their history; a repeated copy transfers only new data"
+    )
+    copying.add_argument(
+        "--dry-run", action="store_true", help="only report how much would be copied"
+    )
+    verifying = commands.add_parser(
+        "verify", help="compare each checkpoint with its copy; exit code 1 if they differ"
+    )
     for command in (copying, verifying):
         command.add_argument("source", help=ADDRESS + "; the source is not modified")
-        command.add_argument("--thread", action="append", metavar="ID", help="select only this thread; may be repeated")
-        command.add_argument("--encrypted", action="store_true", help="the values are encrypted with $LANGGRAPH_AES_KEY")
-    add_server_flags(commands.add_parser("serve", help="serve the graphs of langgraph.json to LangGraph's clients"))
+        command.add_argument(
+            "--thread",
+            action="append",
+            metavar="ID",
+            help="select only this thread; may be repeated",
+        )
+        command.add_argument(
+            "--encrypted",
+            action="store_true",
+            help="the values are encrypted with $LANGGRAPH_AES_KEY",
+        )
+    add_server_flags(
+        commands.add_parser(
+            "serve", help="serve the graphs of langgraph.json to LangGraph's clients"
+        )
+    )
     arguments = parser.parse_args()
     try:
         sys.exit(serve(arguments) if arguments.command == "serve" else run(arguments))
@@ -60,17 +79,65 @@ def main() -> None:
 def add_server_flags(command: argparse.ArgumentParser) -> None:
     """Define the flags of ``serve``. ``create_app`` has the defaults of its own parameters."""
     add = command.add_argument
-    add("--config", metavar="FILE", help="the project's file (default: langgraph.json, or else aegra.json)")
+    add(
+        "--config",
+        metavar="FILE",
+        help="the project's file (default: langgraph.json, or else aegra.json)",
+    )
     add("--host", default="127.0.0.1", help="the address to listen on (default: %(default)s)")
-    add("--port", type=int, default=2024, help="the port to listen on; 0 selects a free port (default: %(default)s)")
-    add("--no-worker", dest="worker", action="store_false", help="only serve HTTP; other processes execute the runs")
-    add("--allow-unauthenticated", action="store_true", help="serve other machines although the project has no auth")
-    add("--allow-origin", dest="allow_origins", action="append", metavar="URL", help="accept this site's pages; may be repeated")
-    add("--replace-storage", action="store_true", default=None, help="start although the project has its own checkpointer or store")
-    add("--reload", action="store_true", help="restart when a Python file, the project's file or its env file changes")
-    add("--ttl", type=float, metavar="SECONDS", help="the time after which a dead process loses its runs (default: 3)")
-    add("--grace", type=float, metavar="SECONDS", help="the time that running steps get after SIGTERM (default: 25)")
-    add("--run-timeout", type=float, metavar="SECONDS", help="the max duration of one attempt of a run (default: 86400)")
+    add(
+        "--port",
+        type=int,
+        default=2024,
+        help="the port to listen on; 0 selects a free port (default: %(default)s)",
+    )
+    add(
+        "--no-worker",
+        dest="worker",
+        action="store_false",
+        help="only serve HTTP; other processes execute the runs",
+    )
+    add(
+        "--allow-unauthenticated",
+        action="store_true",
+        help="serve other machines although the project has no auth",
+    )
+    add(
+        "--allow-origin",
+        dest="allow_origins",
+        action="append",
+        metavar="URL",
+        help="accept this site's pages; may be repeated",
+    )
+    add(
+        "--replace-storage",
+        action="store_true",
+        default=None,
+        help="start although the project has its own checkpointer or store",
+    )
+    add(
+        "--reload",
+        action="store_true",
+        help="restart when a Python file, the project's file or its env file changes",
+    )
+    add(
+        "--ttl",
+        type=float,
+        metavar="SECONDS",
+        help="the time after which a dead process loses its runs (default: 3)",
+    )
+    add(
+        "--grace",
+        type=float,
+        metavar="SECONDS",
+        help="the time that running steps get after SIGTERM (default: 25)",
+    )
+    add(
+        "--run-timeout",
+        type=float,
+        metavar="SECONDS",
+        help="the max duration of one attempt of a run (default: 86400)",
+    )
 
 
 def serve(arguments: argparse.Namespace) -> int:
@@ -81,7 +148,13 @@ def serve(arguments: argparse.Namespace) -> int:
         from .server._command import listen
     except ImportError as error:
         raise HawserError(error.msg) from None
-    return listen(**{name: value for name, value in vars(arguments).items() if name != "command" and value is not None})
+    return listen(
+        **{
+            name: value
+            for name, value in vars(arguments).items()
+            if name != "command" and value is not None
+        }
+    )
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -104,7 +177,9 @@ def run(arguments: argparse.Namespace) -> int:
         sys.stderr.write(f"{problem}\n")
     sys.stdout.write(f"threads: {report.threads}, {done}\n")
     if report.removed:
-        sys.stdout.write(f"old checkpoints skipped because retention removed their copies: {report.removed}\n")
+        sys.stdout.write(
+            f"old checkpoints skipped because retention removed their copies: {report.removed}\n"
+        )
     return 1 if report.problems else 0
 
 
@@ -141,7 +216,9 @@ def source(address: str) -> contextlib.AbstractContextManager[BaseCheckpointSave
 
 def missing(package: str) -> HawserError:
     """Return the error for a package that is not installed."""
-    return HawserError(f"the source requires a package that is not installed: pip install {package}")
+    return HawserError(
+        f"the source requires a package that is not installed: pip install {package}"
+    )
 
 
 def no_tables(where: str) -> HawserError:
@@ -199,7 +276,9 @@ def sqlite(file: pathlib.Path) -> Iterator[BaseCheckpointSaver[Any]]:
         raise missing("langgraph-checkpoint-sqlite") from None
     if not file.is_file():
         raise NotFound(f"file {file} not found; the source must be {ADDRESS}")
-    with contextlib.closing(sqlite3.connect(f"{file.resolve().as_uri()}?mode=rw", uri=True, check_same_thread=False)) as connection:
+    with contextlib.closing(
+        sqlite3.connect(f"{file.resolve().as_uri()}?mode=rw", uri=True, check_same_thread=False)
+    ) as connection:
         try:
             connection.execute("PRAGMA query_only = ON")
             connection.execute("SELECT checkpoint_id FROM checkpoints LIMIT 0")

@@ -52,39 +52,54 @@ def answers_in(value: object) -> list[Answer] | None:
     messages = [message for item in value if (message := _message(item))]
     if value and not messages:
         return None
-    asked = max((i for i, message in enumerate(messages) if isinstance(message, HumanMessage)), default=-1)
+    asked = max(
+        (i for i, message in enumerate(messages) if isinstance(message, HumanMessage)), default=-1
+    )
     return [
         Answer(str(message.id or i), text, digest_of(text), i > asked)
         for i, message in enumerate(messages)
-        if (isinstance(message, AIMessage) or getattr(message, "role", "") == "assistant") and (text := str(message.text))
+        if (isinstance(message, AIMessage) or getattr(message, "role", "") == "assistant")
+        and (text := str(message.text))
     ]
 
 
 def _message(item: Any) -> BaseMessage | None:
     """Return an item as a message. Reducers other than ``add_messages`` keep dicts and pairs. A string has no role."""
     if isinstance(item, (dict, list, tuple)):
-        with contextlib.suppress(Exception):  # LangChain raises errors of many types for a malformed message
+        with contextlib.suppress(
+            Exception
+        ):  # LangChain raises errors of many types for a malformed message
             return convert_to_messages([item])[0]
     return item if isinstance(item, BaseMessage) else None
 
 
-def load_messages(saver: Reader, place: Place, record: Record, spec: object, *, with_writes: bool) -> object:
+def load_messages(
+    saver: Reader, place: Place, record: Record, spec: object, *, with_writes: bool
+) -> object:
     """Return the value of the channel ``spec``. ``with_writes`` adds the output of finished tasks, as ``get_state`` does."""
     if not isinstance(spec, BaseChannel):
         return None
     if MESSAGES in record.channels:
         stored = record.channels[MESSAGES][1]
         value = saver._load(stored)
-        channel = spec.from_checkpoint(load_transcript(saver.serde, value, [stored]) if is_transcript(value) else value)
+        channel = spec.from_checkpoint(
+            load_transcript(saver.serde, value, [stored]) if is_transcript(value) else value
+        )
     elif isinstance(spec, DeltaChannel):
-        history = saver.get_delta_channel_history(config=place.config(record.id), channels=[MESSAGES])[MESSAGES]
+        history = saver.get_delta_channel_history(
+            config=place.config(record.id), channels=[MESSAGES]
+        )[MESSAGES]
         channel = delta = spec.from_checkpoint(history.get("seed", []))
         delta.replay_writes(history["writes"])
     else:
         channel = empty_channel(spec)
     value = channel.get() if channel.is_available() else None
-    if with_writes and (writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]):
-        with contextlib.suppress(Exception):  # writes that the reducer rejects fail the run, and never join the thread
+    if with_writes and (
+        writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]
+    ):
+        with contextlib.suppress(
+            Exception
+        ):  # writes that the reducer rejects fail the run, and never join the thread
             channel.update(writes)
             return channel.get()
     return value

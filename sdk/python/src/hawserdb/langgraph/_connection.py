@@ -16,7 +16,10 @@ from .._client.client import Hawser
 T = TypeVar("T")
 
 # This matches database URLs, such as postgresql+psycopg://..., and the key=value form of libpq.
-DATABASE = re.compile(r"\s*(postgres(ql)?(\+\w+)?:|(host|hostaddr|port|dbname|user|password|service|sslmode)\s*=)", re.IGNORECASE)
+DATABASE = re.compile(
+    r"\s*(postgres(ql)?(\+\w+)?:|(host|hostaddr|port|dbname|user|password|service|sslmode)\s*=)",
+    re.IGNORECASE,
+)
 
 
 def connect(conn_string: str) -> Hawser:

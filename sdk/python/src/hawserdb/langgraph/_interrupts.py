@@ -17,10 +17,18 @@ ASKS = "hawser.asks"  # the label that marks an agent as waiting for a person; i
 ANSWERED = "answered"  # the label of a version in which the cluster has stored an answer
 SERVED = "served"  # beside ASKS: the cluster must refuse answers, because they would start no run of the server
 MAX_QUESTION = 100  # characters of a question in a label
-QUESTION_FIELDS = ("question", "message", "prompt", "title", "description")  # fields that may contain the question
+QUESTION_FIELDS = (
+    "question",
+    "message",
+    "prompt",
+    "title",
+    "description",
+)  # fields that may contain the question
 
 
-def with_question(labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool) -> Mapping[str, str]:
+def with_question(
+    labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool
+) -> Mapping[str, str]:
     """Return a checkpoint's labels after more writes. An interrupt adds the question, and a resume removes it."""
     written = dict(writes)
     if INTERRUPT in written:
@@ -35,9 +43,15 @@ def without_question(labels: Mapping[str, str]) -> Mapping[str, str]:
 
 def _summary(interrupts: Any) -> str:
     """Return a one-line summary of the first interrupt's value."""
-    value = getattr(next(iter(interrupts), None), "value", "") if isinstance(interrupts, Sequence) else ""
+    value = (
+        getattr(next(iter(interrupts), None), "value", "")
+        if isinstance(interrupts, Sequence)
+        else ""
+    )
     first = _headline(value).strip().partition("\n")[0].rstrip()
-    line = "".join(" " if is_refused(character) else character for character in first[: MAX_QUESTION + 1])
+    line = "".join(
+        " " if is_refused(character) else character for character in first[: MAX_QUESTION + 1]
+    )
     return line if len(line) <= MAX_QUESTION else line[: MAX_QUESTION - 1] + "…"
 
 
@@ -47,7 +61,9 @@ def _headline(value: Any) -> str:
         name, args = calls[0]
         if len(calls) > 1:
             return f"Approve {len(calls)} tool calls: {', '.join(name for name, _ in calls)}?"
-        return f"Approve {name}? {_fields(args)}" if isinstance(args, Mapping) else f"Approve {name}?"
+        return (
+            f"Approve {name}? {_fields(args)}" if isinstance(args, Mapping) else f"Approve {name}?"
+        )
     if not isinstance(value, Mapping):
         return _text(value)
     for key in QUESTION_FIELDS:
@@ -62,8 +78,13 @@ def _tool_calls(value: Any) -> list[tuple[str, Any]]:
         key = "name"
     else:
         items = value if isinstance(value, list) else [value]
-        key, requests = "action", [item.get("action_request") if isinstance(item, Mapping) else None for item in items]
-    if all(isinstance(request, Mapping) and isinstance(request.get(key), str) for request in requests):
+        key, requests = (
+            "action",
+            [item.get("action_request") if isinstance(item, Mapping) else None for item in items],
+        )
+    if all(
+        isinstance(request, Mapping) and isinstance(request.get(key), str) for request in requests
+    ):
         return [(request[key], request.get("args")) for request in requests]
     return []
 
@@ -74,6 +95,8 @@ def _fields(fields: Mapping[Any, Any]) -> str:
 
 def _text(value: Any) -> str:
     try:
-        return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
+        return (
+            value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
+        )
     except (TypeError, ValueError):  # such as keys that are not strings
         return repr(value)

@@ -27,7 +27,9 @@ T = TypeVar("T")
 
 GROUP = 16  # messages in a group
 MAX_BYTES = 64 << 20  # memory of the cache, which all savers in the process share
-MAX_FINGERPRINT = 32 << 10  # bytes per message; a larger one is mostly text, which serializes as fast as it is compared
+MAX_FINGERPRINT = (
+    32 << 10
+)  # bytes per message; a larger one is mostly text, which serializes as fast as it is compared
 OVERHEAD = 256  # approximate bytes of memory for an entry, without its contents
 
 _MSGPACK = "msgpack"
@@ -41,8 +43,12 @@ _EXACT = (
     | ormsgpack.OPT_PASSTHROUGH_TUPLE
     | ormsgpack.OPT_PASSTHROUGH_UUID
 )
-_CLASSES: dict[str, type[BaseMessage]] = {cls.__name__: cls for cls in (AIMessage, HumanMessage, SystemMessage, ToolMessage)}
-_NAMES = {cls: name for name, cls in _CLASSES.items()}  # a subclass may have its own serializers and validators
+_CLASSES: dict[str, type[BaseMessage]] = {
+    cls.__name__: cls for cls in (AIMessage, HumanMessage, SystemMessage, ToolMessage)
+}
+_NAMES = {
+    cls: name for name, cls in _CLASSES.items()
+}  # a subclass may have its own serializers and validators
 _EXT8, _EXT16, _EXT32, _ARRAY16, _ARRAY32 = 0xC7, 0xC8, 0xC9, 0xDC, 0xDD  # type codes of msgpack
 
 
@@ -92,11 +98,19 @@ _cache = _Cache()
 
 def dumps_typed(serde: SerializerProtocol, value: Any) -> tuple[str, bytes]:
     """Return the same result as ``serde.dumps_typed``."""
-    if type(value) is not list or _NAMES.keys().isdisjoint(map(type, value)) or not is_standard(serde):
+    if (
+        type(value) is not list
+        or _NAMES.keys().isdisjoint(map(type, value))
+        or not is_standard(serde)
+    ):
         return serde.dumps_typed(value)
     items = value.copy()
     data = _ListWriter(serde).write(_groups(items))
-    return serde.dumps_typed(value) if data is None else (_MSGPACK, b"".join([_list_header(len(items)), *data]))
+    return (
+        serde.dumps_typed(value)
+        if data is None
+        else (_MSGPACK, b"".join([_list_header(len(items)), *data]))
+    )
 
 
 class _ListWriter:
@@ -152,7 +166,9 @@ def loads_typed(serde: SerializerProtocol, kind: str, data: bytes) -> Any:
 def _groups(items: list[T]) -> list[list[T]]:
     """Split a list into full groups. Each remaining item forms a group of its own."""
     end = len(items) - len(items) % GROUP
-    return [items[at : at + GROUP] for at in range(0, end, GROUP)] + [[item] for item in items[end:]]
+    return [items[at : at + GROUP] for at in range(0, end, GROUP)] + [
+        [item] for item in items[end:]
+    ]
 
 
 def _fingerprint(items: Sequence[Any]) -> bytes | None:
@@ -161,7 +177,9 @@ def _fingerprint(items: Sequence[Any]) -> bytes | None:
     if None in names:
         return None
     try:
-        fingerprint = ormsgpack.packb([names, [*map(vars, items)], [*map(extra_of, items)]], option=_EXACT)
+        fingerprint = ormsgpack.packb(
+            [names, [*map(vars, items)], [*map(extra_of, items)]], option=_EXACT
+        )
     except ormsgpack.MsgpackEncodeError:
         return None
     return fingerprint if len(fingerprint) <= MAX_FINGERPRINT * len(items) else None
@@ -174,7 +192,9 @@ def _build(fingerprints: Iterable[bytes]) -> list[Any]:
     return new_messages(map(_CLASSES.__getitem__, names), fields, extras)
 
 
-def _read(serde: SerializerProtocol, groups: Iterable[tuple[list[bytes], _Entry | None]]) -> list[Any]:
+def _read(
+    serde: SerializerProtocol, groups: Iterable[tuple[list[bytes], _Entry | None]]
+) -> list[Any]:
     """Return the items of groups, given the msgpack of each group's items and the group's cache entry."""
     items: list[Any] = []
     known: list[bytes] = []  # the fingerprints of consecutive groups that need no parsing
@@ -203,7 +223,11 @@ def _parse(serde: SerializerProtocol, parts: list[bytes], entry: _Entry | None) 
 def _list_header(count: int) -> bytes:
     if count < 1 << 4:
         return bytes([0x90 | count])
-    return bytes([_ARRAY16]) + count.to_bytes(2, "big") if count < 1 << 16 else bytes([_ARRAY32]) + count.to_bytes(4, "big")
+    return (
+        bytes([_ARRAY16]) + count.to_bytes(2, "big")
+        if count < 1 << 16
+        else bytes([_ARRAY32]) + count.to_bytes(4, "big")
+    )
 
 
 def _split(data: bytes) -> list[bytes]:

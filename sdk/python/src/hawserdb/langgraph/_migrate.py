@@ -79,7 +79,12 @@ def verify_threads(
 class _Copier:
     """Copies or compares several threads concurrently."""
 
-    def __init__(self, source: BaseCheckpointSaver[Any], target: HawserSaver | None, progress: Callable[[Report], None]) -> None:
+    def __init__(
+        self,
+        source: BaseCheckpointSaver[Any],
+        target: HawserSaver | None,
+        progress: Callable[[Report], None],
+    ) -> None:
         saver, into = verbatim(source, target or HawserSaver())
         self.source, self.target = Source(saver), copy.copy(into)
         self.target._writers = "any"  # a copy is not a run, so skip the check for concurrent runs
@@ -91,7 +96,11 @@ class _Copier:
         """Call ``work`` for each thread and subgraph, and return the report. None selects all threads."""
         many(() if threads is None else threads, "threads")
         self.report.total = self.source.count(threads)
-        self.report.problems = [f"the source has no thread {id!r}" for id in threads or () if not self.source.count([id])]  # noqa: A001
+        self.report.problems = [
+            f"the source has no thread {id!r}"
+            for id in threads or ()  # noqa: A001
+            if not self.source.count([id])
+        ]  # noqa: A001, RUF100
         places = self.source.places(threads)
         with ThreadPoolExecutor(WORKERS) as pool:
             workers = [pool.submit(self._work, places, work) for _ in range(WORKERS)]
@@ -133,14 +142,18 @@ class _Copier:
         oldest = min(existing, default="")
         entries = self.source.entries(place)
         left = [entry for entry in entries if entry.id in existing or entry.id > oldest]
-        wanted = {entry.id for entry in left if existing.get(entry.id, "") not in (entry.digest, None)}
+        wanted = {
+            entry.id for entry in left if existing.get(entry.id, "") not in (entry.digest, None)
+        }
         if wanted and None in existing.values():
             raise HawserError(
                 "the thread has changed in both Hawser and the source since it was copied, so it was skipped; "
                 "to use the source's version, delete the thread in Hawser first"
             )
         if wanted and _is_javascript(self.source.read(place, entries[-1].id)):
-            raise HawserError("the thread was saved by LangGraph.js; only Python threads can be copied")
+            raise HawserError(
+                "the thread was saved by LangGraph.js; only Python threads can be copied"
+            )
         self._note(removed=len(entries) - len(left))
         changed: set[str] = set()
         for entry in left:
@@ -162,11 +175,16 @@ class _Copier:
         original = self.source.read(place, entry.id)
         if original is None:
             return
-        values, versions = original.checkpoint["channel_values"], original.checkpoint["channel_versions"]
+        values, versions = (
+            original.checkpoint["channel_values"],
+            original.checkpoint["channel_versions"],
+        )
         # A channel with the parent's version reuses the parent's value. Mark channels without a value as new, so that they stay
         # empty.
         empty = {name: version for name, version in versions.items() if name not in values}
-        put = self.target._put(place.config(entry.parent), original.checkpoint, original.metadata, empty, is_moved=True)
+        put = self.target._put(
+            place.config(entry.parent), original.checkpoint, original.metadata, empty, is_moved=True
+        )
         writes = [Write(*about, dump(self.target.serde, value)) for about, value in stored]
 
         def apply(log: CheckpointLog, record: Record | None) -> Record | None:
@@ -177,7 +195,9 @@ class _Copier:
             labels: Mapping[str, str] = {**copied.labels, COPIED: entry.digest}
             if not place.ns:
                 about = [(channel, value) for (_, _, channel, _), value in stored]
-                labels = with_question(labels, about, is_secret=not isinstance(self.target.serde, JsonPlusSerializer))
+                labels = with_question(
+                    labels, about, is_secret=not isinstance(self.target.serde, JsonPlusSerializer)
+                )
             return replace(copied.add(writes), labels=labels)
 
         change = Change(entry.id, apply)
@@ -188,44 +208,74 @@ class _Copier:
         """Compare the checkpoints of a place with their copies."""
         left = {entry.id for entry in self.source.entries(place)}
         oldest = ""
-        for copied in self.target.list({"configurable": {"thread_id": place.thread, "checkpoint_ns": place.ns}}):
+        for copied in self.target.list(
+            {"configurable": {"thread_id": place.thread, "checkpoint_ns": place.ns}}
+        ):
             if self._is_stopped:
                 return
             oldest = copied.checkpoint["id"]
             original = self.source.read(place, oldest) if oldest in left else None
             left.discard(oldest)
             if original:
-                mine, other = self._parts(self.target, place, copied), self._parts(self.source.saver, place, original)
-                names = sorted(name for name in {*mine, *other} if mine.get(name) != other.get(name))
-                problems = [f"{_name(place)}, checkpoint {oldest}: different {', '.join(names)}"] if names else []
+                mine, other = (
+                    self._parts(self.target, place, copied),
+                    self._parts(self.source.saver, place, original),
+                )
+                names = sorted(
+                    name for name in {*mine, *other} if mine.get(name) != other.get(name)
+                )
+                problems = (
+                    [f"{_name(place)}, checkpoint {oldest}: different {', '.join(names)}"]
+                    if names
+                    else []
+                )
                 self._note(checkpoints=1, problems=problems)
         missing = sorted(id for id in left if id > oldest)  # noqa: A001
         if missing:
-            self._note(problems=[f"{_name(place)}: {len(missing)} checkpoints are missing, starting with {missing[0]}"])
+            self._note(
+                problems=[
+                    f"{_name(place)}: {len(missing)} checkpoints are missing, starting with {missing[0]}"
+                ]
+            )
         self._note(removed=len(left) - len(missing))
 
-    def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, original: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
+    def _parts(
+        self, saver: BaseCheckpointSaver[Any], place: Place, original: CheckpointTuple
+    ) -> dict[str, tuple[str, bytes]]:
         """Return all parts of a checkpoint as bytes, keyed by the names that error messages use."""
         serde = self.target.serde
         plain = serde.serde if isinstance(serde, EncryptedSerializer) else serde
         rest = {key: value for key, value in original.checkpoint.items() if key != "channel_values"}
         values = original.checkpoint["channel_values"]
         parts: dict[str, Any] = {
-            "parent": original.parent_config and original.parent_config["configurable"]["checkpoint_id"],
+            "parent": original.parent_config
+            and original.parent_config["configurable"]["checkpoint_id"],
             "checkpoint": rest,
             "metadata": place.own_metadata(original.metadata),
             "writes": original.pending_writes or [],
             **{f"value of {name!r}": value for name, value in values.items()},
         }
-        deltas = [name for name in original.metadata.get("counters_since_delta_snapshot") or () if name not in values]
-        histories = saver.get_delta_channel_history(config=original.config, channels=deltas) if deltas else {}
+        deltas = [
+            name
+            for name in original.metadata.get("counters_since_delta_snapshot") or ()
+            if name not in values
+        ]
+        histories = (
+            saver.get_delta_channel_history(config=original.config, channels=deltas)
+            if deltas
+            else {}
+        )
         parts.update({f"history of {name!r}": history for name, history in histories.items()})
         return {name: plain.dumps_typed(part) for name, part in parts.items()}
 
 
 def _is_javascript(original: CheckpointTuple | None) -> bool:
     """Report whether LangGraph.js saved a checkpoint. Its versions are numbers, as Python's were only long before format 4."""
-    versions = original.checkpoint["channel_versions"].values() if original and original.checkpoint["v"] >= 4 else ()
+    versions = (
+        original.checkpoint["channel_versions"].values()
+        if original and original.checkpoint["v"] >= 4
+        else ()
+    )
     return bool(versions) and not any(isinstance(version, str) for version in versions)
 
 

@@ -26,7 +26,9 @@ RETRY = 5.0  # seconds after which a cluster that has refused the lease, or has 
 
 log = logging.getLogger("hawserdb")
 
-_monitors: weakref.WeakValueDictionary[tuple[int, str, float], RunMonitor] = weakref.WeakValueDictionary()
+_monitors: weakref.WeakValueDictionary[tuple[int, str, float], RunMonitor] = (
+    weakref.WeakValueDictionary()
+)
 
 
 def has_queues(db: Hawser) -> bool:
@@ -95,22 +97,35 @@ class RunMonitor:
                 try:
                     self._open()
                 except HawserError as error:
-                    if not self.hold:  # otherwise the next poll retries, because runs depend on the lease
+                    if (
+                        not self.hold
+                    ):  # otherwise the next poll retries, because runs depend on the lease
                         self._back_off(error)
             return self.hold
 
     def _back_off(self, reason: object) -> None:
         self._retry_at = now() + RETRY
-        log.debug("other processes cannot take over the LangGraph threads of this process: %s", reason)
+        log.debug(
+            "other processes cannot take over the LangGraph threads of this process: %s", reason
+        )
 
     def _open(self) -> None:
         id, sent = self.hold.lease if self.hold else secrets.token_hex(16), now()  # noqa: A001
         call = self._db._transport.call
-        call("PUT", "leases/" + id, query={"ttl_ms": int(1000 * self._ttl), "instance": self._db.instance}, timeout=self._ttl)
-        if self.hold:  # the lease may still have been open, in which case only a renewal restarts its TTL
+        call(
+            "PUT",
+            "leases/" + id,
+            query={"ttl_ms": int(1000 * self._ttl), "instance": self._db.instance},
+            timeout=self._ttl,
+        )
+        if (
+            self.hold
+        ):  # the lease may still have been open, in which case only a renewal restarts its TTL
             self.hold._lose("it was opened again")
             sent = now()
-            if call("POST", "renew", body=json.dumps({"leases": [id]}).encode(), timeout=self._ttl).json()["lost"]:
+            if call(
+                "POST", "renew", body=json.dumps({"leases": [id]}).encode(), timeout=self._ttl
+            ).json()["lost"]:
                 return
         hold = Hold(self._db, "locks", "LangGraph runs", self._ttl, {})
         hold._adopt({"lease": id, "fence": "", "seen": None}, sent)

@@ -63,7 +63,9 @@ class NamespaceItems:
         """Return all items by key. The caller must not modify them."""
         with self._lock:
             try:
-                self._items, self.size = self._agent._load(lambda s, _: (json.loads(s), len(s)), unless=self._agent.head)
+                self._items, self.size = self._agent._load(
+                    lambda s, _: (json.loads(s), len(s)), unless=self._agent.head
+                )
             except Unchanged:
                 pass
             except NotFound:
@@ -89,7 +91,11 @@ class NamespaceItems:
     def _timestamp(self, seconds: float) -> str:
         """Return the current time as text. ``seconds`` is the time of the store's clock."""
         utc = datetime.timezone.utc
-        moment = datetime.datetime.now(utc) if self._clock is host_time else datetime.datetime.fromtimestamp(seconds, utc)
+        moment = (
+            datetime.datetime.now(utc)
+            if self._clock is host_time
+            else datetime.datetime.fromtimestamp(seconds, utc)
+        )
         return moment.isoformat()
 
     def refresh(self, keys: Collection[str], labels: Mapping[str, str]) -> None:
@@ -97,7 +103,12 @@ class NamespaceItems:
 
         def edit(items: dict[str, Stored]) -> int:
             stale = [key for key in keys if is_stale(items.get(key, {}), self._clock())]
-            items.update({key: {**items[key], "expires": self._clock() + 60 * items[key]["ttl"] * SLACK} for key in stale})
+            items.update(
+                {
+                    key: {**items[key], "expires": self._clock() + 60 * items[key]["ttl"] * SLACK}
+                    for key in stale
+                }
+            )
             return len(stale)
 
         self._change(edit, labels)
@@ -105,7 +116,12 @@ class NamespaceItems:
     def sweep(self, labels: Mapping[str, str]) -> int:
         """Remove the expired items, and return their number."""
         now = self._clock()
-        return self._change(lambda items: len([items.pop(key) for key in list(items) if is_expired(items[key], now)]), labels)
+        return self._change(
+            lambda items: len(
+                [items.pop(key) for key in list(items) if is_expired(items[key], now)]
+            ),
+            labels,
+        )
 
     def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
         """Apply ``edit`` to the newest items, and save them. Return the number of changes that ``edit`` reports."""
@@ -117,13 +133,19 @@ class NamespaceItems:
                 try:
                     if items:
                         first = min(item.get("expires", math.inf) for item in items.values())
-                        data = json.dumps(items, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
-                        self.size = self._agent._save_encoded(data, JSON, labels={**labels, EXPIRES: str(first)}).size
+                        data = json.dumps(items, ensure_ascii=False, separators=(",", ":")).encode(
+                            errors="backslashreplace"
+                        )
+                        self.size = self._agent._save_encoded(
+                            data, JSON, labels={**labels, EXPIRES: str(first)}
+                        ).size
                     elif self._agent.head:
                         self._agent.delete()
                 except HawserError as error:
                     is_restored = error.code == "wrong_generation"
-                    if attempt == MAX_CONFLICTS or not (is_restored or isinstance(error, (Conflict, NotFound))):
+                    if attempt == MAX_CONFLICTS or not (
+                        is_restored or isinstance(error, (Conflict, NotFound))
+                    ):
                         raise
                     if is_restored:
                         self._agent.head = 0  # the next read loads the items, even if their version has the same number

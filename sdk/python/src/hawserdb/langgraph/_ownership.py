@@ -38,7 +38,9 @@ class Ownership:
 
     @contextlib.contextmanager
     def _own(self) -> Iterator[Owned]:
-        if takeover := current_takeover(self._log):  # waiting for the claim that the caller holds would deadlock
+        if takeover := current_takeover(
+            self._log
+        ):  # waiting for the claim that the caller holds would deadlock
             yield takeover.grant.own
             return
         with held(self._hold, self._timeout), self._write():
@@ -57,7 +59,12 @@ class Ownership:
         self._block = self._own()
         return self._block.__enter__()
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> bool | None:
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> bool | None:
         assert self._block  # noqa: S101
         return self._block.__exit__(kind, error, trace)
 
@@ -66,7 +73,10 @@ class Ownership:
         return await self._async_block.__aenter__()
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
     ) -> bool | None:
         assert self._async_block  # noqa: S101
         return await self._async_block.__aexit__(kind, error, trace)

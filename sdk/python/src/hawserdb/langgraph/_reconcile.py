@@ -45,7 +45,9 @@ class NamedText(TextStream):
     def _reset(self) -> None:
         if not self.output.is_closed:  # otherwise the next attempt may have begun
             self.output.reset()
-            self.output = Output(self.output.writer, self.name, drops_if_full=self.output.drops_if_full)
+            self.output = Output(
+                self.output.writer, self.name, drops_if_full=self.output.drops_if_full
+            )
 
 
 class Reconciler:
@@ -55,7 +57,9 @@ class Reconciler:
         self._saver, self._log, self._shown, self._channel = saver, log, log.shown, channel
         self._writer = StreamWriter(lambda: log.agent, LINGER)
         self._outputs: list[Output] = []  # of the current comparison
-        self._expired: list[bytes] = []  # the digests of the thread's first answers, whose events have expired
+        self._expired: list[
+            bytes
+        ] = []  # the digests of the thread's first answers, whose events have expired
         self.withheld: set[bytes] = set()
         """The digests of the answers that are not sent yet, because a later node may redact them."""
         self.has_messages = channel is not None
@@ -70,14 +74,21 @@ class Reconciler:
         except (ConcurrentRun, Fenced, OwnershipLost):
             pass  # the thread's new writer reconciles the stream
         except HawserError as error:
-            message = "the stream of thread %r may differ from the thread until its next checkpoint: %s"
+            message = (
+                "the stream of thread %r may differ from the thread until its next checkpoint: %s"
+            )
             logging.getLogger("hawserdb").warning(message, self._log.place.thread, error)
 
     def begin(self, record: Record, *, continues: bool, has_input: bool) -> None:
         """Show the checkpoint at which a run starts. ``continues`` means that the run keeps the checkpoint's finished tasks."""
         with self._locked():
             self._find_expired(record, has_input=has_input)
-            self.show(record, previews=int(continues), with_writes=continues, withholds=continues or not has_input)
+            self.show(
+                record,
+                previews=int(continues),
+                with_writes=continues,
+                withholds=continues or not has_input,
+            )
 
     def advance(self, id: str, check: Callable[[], None]) -> None:  # noqa: A002
         """Show a checkpoint that a run has just saved. ``check`` raises ConcurrentRun if the run has lost the thread."""
@@ -98,22 +109,36 @@ class Reconciler:
         """Call ``show`` with the newest checkpoint until it changes nothing. Another process may write at the same time."""
         with self._locked():
             for _ in range(MAX_ROUNDS):
-                self._shown.read(self._log.agent)  # first, so that the thread is at least as new as the stream
+                self._shown.read(
+                    self._log.agent
+                )  # first, so that the thread is at least as new as the stream
                 if not (record := self._log.read(None)) or not show(record):
                     return
 
-    def show(self, record: Record, *, previews: float, with_writes: bool, withholds: bool = False) -> bool:
+    def show(
+        self, record: Record, *, previews: float, with_writes: bool, withholds: bool = False
+    ) -> bool:
         """Apply the rule once, and report whether that has changed the stream.
 
         The previews of the next ``previews`` steps of the graph stay. ``withholds`` adds no text that readers have not
         seen, because another run has saved it, and may have withheld it.
         """
-        metadata, answers = self._saver._load(record.metadata), self._answers(record, with_writes=with_writes)
+        metadata, answers = (
+            self._saver._load(record.metadata),
+            self._answers(record, with_writes=with_writes),
+        )
         number, steps = metadata.get("step", -1), [*self._shown.steps.values()]
-        ahead = {step for step in steps if step.number is not None and number < step.number <= number + previews}
+        ahead = {
+            step
+            for step in steps
+            if step.number is not None and number < step.number <= number + previews
+        }
         self._outputs, self.has_messages = [], answers is not None
         if answers is None:
-            self._show_tasks([step for step in steps if step not in ahead], number - (metadata.get("source") != "loop"))
+            self._show_tasks(
+                [step for step in steps if step not in ahead],
+                number - (metadata.get("source") != "loop"),
+            )
         else:
             spared = {step for step in ahead if not step.is_committed}
             steps = [step for step in steps if with_writes or step not in spared]
@@ -124,7 +149,11 @@ class Reconciler:
         return bool(self._outputs)
 
     def _answers(self, record: Record, *, with_writes: bool) -> list[Answer] | None:
-        return answers_in(load_messages(self._saver, self._log.place, record, self._channel, with_writes=with_writes))
+        return answers_in(
+            load_messages(
+                self._saver, self._log.place, record, self._channel, with_writes=with_writes
+            )
+        )
 
     def _find_expired(self, record: Record, *, has_input: bool) -> None:
         """Read the stream. If it is truncated, the answers before its first answer have expired, and are not sent again."""
@@ -135,18 +164,35 @@ class Reconciler:
             for digest in (step.digest for step in reversed(self._shown.steps.values())):
                 end = next((i for i in reversed(range(end)) if answers[i].digest == digest), end)
             # A crashed run may have saved its answers without sending them.
-            self._expired = [answer.digest for answer in answers[:end] if has_input or not answer.is_recent]
+            self._expired = [
+                answer.digest for answer in answers[:end] if has_input or not answer.is_recent
+            ]
 
     def _wanted(self, answers: Sequence[Answer], *, withholds: bool) -> list[Answer]:
         """Return the answers that have not expired and are not withheld."""
-        rest = iter(self._expired)  # each search continues after the previous match, and skips the removed answers
-        self._expired = [*itertools.takewhile(lambda digest: digest in rest, (answer.digest for answer in answers))]
-        answers, seen = answers[len(self._expired) :], self._shown.committed | {step.digest for step in self._shown.steps.values()}
+        rest = iter(
+            self._expired
+        )  # each search continues after the previous match, and skips the removed answers
+        self._expired = [
+            *itertools.takewhile(
+                lambda digest: digest in rest, (answer.digest for answer in answers)
+            )
+        ]
+        answers, seen = (
+            answers[len(self._expired) :],
+            self._shown.committed | {step.digest for step in self._shown.steps.values()},
+        )
         if withholds:
             self.withheld.update({answer.digest for answer in answers} - seen)
-        return [answer for answer in answers if answer.digest in seen or answer.digest not in self.withheld]
+        return [
+            answer
+            for answer in answers
+            if answer.digest in seen or answer.digest not in self.withheld
+        ]
 
-    def _show_answers(self, answers: Sequence[Answer], steps: Sequence[Step], spared: set[Step]) -> None:
+    def _show_answers(
+        self, answers: Sequence[Answer], steps: Sequence[Step], spared: set[Step]
+    ) -> None:
         """Keep the steps that show the first answers, and send the other answers. A stream can add a step only at its end."""
         kept: list[Step] = []
         moved: dict[bytes, str] = {}  # an answer that is sent again keeps the name of its step
@@ -154,7 +200,9 @@ class Reconciler:
         for step in steps:
             if len(kept) < len(answers) and step.digest == answers[len(kept)].digest:
                 kept.append(step)
-            elif step not in spared or any(step.digest == answer.digest for answer in answers[len(kept) :]):
+            elif step not in spared or any(
+                step.digest == answer.digest for answer in answers[len(kept) :]
+            ):
                 self._reset(step)
                 names.remove(step.name)
                 moved[step.digest] = step.name
@@ -187,7 +235,9 @@ class Reconciler:
 
     def _reset(self, step: Step) -> None:
         output = self._write(step.name)
-        if step.was_reset:  # an open page still shows the expired step, and only a step with a chunk gets a reset
+        if (
+            step.was_reset
+        ):  # an open page still shows the expired step, and only a step with a chunk gets a reset
             output.add(b'""')
         step.was_reset = True
         output.reset()

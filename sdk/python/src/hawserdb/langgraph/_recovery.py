@@ -14,7 +14,10 @@ FROM_ARCHIVE = "hawser.archive"  # the label of a restored version
 def is_restored(info: AgentInfo) -> bool:
     """Report whether a restore, a rollback or an undelete has made an agent's newest version."""
     version = info.version
-    return bool(version and (version.origin or FROM_ARCHIVE in version.labels or is_undeleted(info, version.number)))
+    return bool(
+        version
+        and (version.origin or FROM_ARCHIVE in version.labels or is_undeleted(info, version.number))
+    )
 
 
 def is_undeleted(info: AgentInfo, number: int) -> bool:

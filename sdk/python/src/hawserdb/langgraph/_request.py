@@ -33,7 +33,9 @@ SIDES = ("before", "after")
 INTERNAL = (PRIVATE_PREFIX, "__hawser_")
 SCALARS = (str, int, float, bool, type(None))
 LEAVES = (*SCALARS, uuid.UUID, datetime.date, datetime.datetime, decimal.Decimal)
-SECRET = re.compile("^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE)  # includes LangGraph's words for traces
+SECRET = re.compile(
+    "^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE
+)  # includes LangGraph's words for traces
 MAX_DEPTH = 16  # of nested lists and dicts
 
 
@@ -67,11 +69,15 @@ class Request:
         """Return the request of a starting run."""
         given, context = without_unstored(loop.config), loop.context
         # LangGraph marks its default recursion limit with a subclass of int.
-        config: dict[str, Any] = {key: given[key] for key in OPTIONS if type(given.get(key)) in (int, str)}
+        config: dict[str, Any] = {
+            key: given[key] for key in OPTIONS if type(given.get(key)) in (int, str)
+        }
         omitted: dict[str, list[str]] = {}
         for section in SECTIONS:
             for key, value in given.get(section, {}).items():
-                if (key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID) or str(key).startswith(INTERNAL):
+                if (key in EXCLUDED_METADATA_KEYS and (section, key) != THREAD_ID) or str(
+                    key
+                ).startswith(INTERNAL):
                     continue
                 if is_storable(serde, key, value):
                     config.setdefault(section, {})[key] = value
@@ -98,11 +104,15 @@ class Request:
     def load(cls, serde: SerializerProtocol, record: Record) -> Request:
         """Return the request of a checkpoint, or raise CannotResume."""
         if not record.request:
-            raise CannotResume("the run's arguments are unknown, because the saver was of release 0.3.0 or earlier")
+            raise CannotResume(
+                "the run's arguments are unknown, because the saver was of release 0.3.0 or earlier"
+            )
         try:
             return cls(**load(serde, record.request))
         except Exception as error:
-            raise CannotResume(f"this process cannot decode the run's arguments ({type(error).__name__})") from error
+            raise CannotResume(
+                f"this process cannot decode the run's arguments ({type(error).__name__})"
+            ) from error
 
     def dump(self, serde: SerializerProtocol) -> Value:
         """Serialize the fields that are not empty."""
@@ -111,7 +121,9 @@ class Request:
     def config_for(self, thread: str) -> RunnableConfig:
         """Return the config that resumes the request on a thread."""
         configurable = {**self.config.get("configurable", {}), RESUMED_ID: self.id}
-        if str(configurable.get("thread_id")) != thread:  # a fork has another id; otherwise a number stays a number
+        if (
+            str(configurable.get("thread_id")) != thread
+        ):  # a fork has another id; otherwise a number stays a number
             configurable["thread_id"] = thread
         if self.durability:
             configurable[DURABILITY] = self.durability
@@ -122,41 +134,72 @@ class Request:
         if is_by_id(given):
             return replace(self, answers=cast("Mapping[str, Any]", given))
         if given is None:
-            given = next((value for task, channel, value in writes if (task, channel) == (NULL_TASK, RESUME)), None)
+            given = next(
+                (
+                    value
+                    for task, channel, value in writes
+                    if (task, channel) == (NULL_TASK, RESUME)
+                ),
+                None,
+            )
         ids = {id for _, id in _questions(writes)}  # noqa: A001
-        return replace(self, answers={ids.pop(): given} if given is not None and len(ids) == 1 else {})
+        return replace(
+            self, answers={ids.pop(): given} if given is not None and len(ids) == 1 else {}
+        )
 
     def unused_answers(self, writes: Sequence[PendingWrite]) -> dict[str, Any]:
         """Return the answers to the questions that are still open in the writes of a checkpoint."""
         failed = {task for task, channel, _ in writes if channel == ERROR}
-        used = {task: value[-1:] for task, channel, value in writes if channel == RESUME and task in failed}
+        used = {
+            task: value[-1:]
+            for task, channel, value in writes
+            if channel == RESUME and task in failed
+        }
         answers = self.answers
-        return {id: answers[id] for task, id in _questions(writes) if id in answers and used.get(task) != [answers[id]]}  # noqa: A001
+        return {
+            id: answers[id]
+            for task, id in _questions(writes)  # noqa: A001
+            if id in answers and used.get(task) != [answers[id]]
+        }  # noqa: A001, RUF100
 
     def restore(self, loop: Loop, *, is_secret: bool) -> None:
         """Give the request's arguments to a starting run, or raise CannotResume. The run's own values and context have priority."""
         config = loop.config
         for section, keys in self.omitted.items():
-            if key := next((key for key in keys if not self._is_supplied(loop, section, key)), None):
+            if key := next(
+                (key for key in keys if not self._is_supplied(loop, section, key)), None
+            ):
                 name = "a key" if is_secret else repr(key[:100])
-                raise CannotResume(f"the value of {name} in {section} is not stored, because it is an object or may be a secret")
+                raise CannotResume(
+                    f"the value of {name} in {section} is not stored, because it is an object or may be a secret"
+                )
         for name in (name for names in self.breakpoints.values() for name in names):
             if name != "*" and name not in loop.nodes:
-                raise CannotResume(f"the run has a breakpoint at the node {name[:100]!r}, which the graph no longer has")
+                raise CannotResume(
+                    f"the run has a breakpoint at the node {name[:100]!r}, which the graph no longer has"
+                )
         if self.context_type and loop.context is None:
             if self.context is None:
                 raise CannotResume("the run had a context, which is not stored")
             if type(self.context).__qualname__ != self.context_type:
-                raise CannotResume(f"the run's context is no longer a valid {self.context_type[:100]}")
+                raise CannotResume(
+                    f"the run's context is no longer a valid {self.context_type[:100]}"
+                )
             loop.context = self.context
-        is_bare = RESUMED_ID not in config["configurable"]  # the config is not from config_for, so defaults fill its gaps
+        is_bare = (
+            RESUMED_ID not in config["configurable"]
+        )  # the config is not from config_for, so defaults fill its gaps
         for section in SECTIONS:
             for key, value in self.config.get(section, {}).items():
                 if key not in config[section] or (is_bare and loop.uses_default(section, key)):
                     loop.configure(key, value, section)
         config.update({key: self.config[key] for key in OPTIONS if key in self.config})
         for side in SIDES:
-            own = () if side in self.overrides and not loop.overrides_breakpoints(side) else loop.breakpoints(side)
+            own = (
+                ()
+                if side in self.overrides and not loop.overrides_breakpoints(side)
+                else loop.breakpoints(side)
+            )
             loop.set_breakpoints(side, [*self.breakpoints.get(side, ()), *own])
 
     def _is_supplied(self, loop: Loop, section: str, key: str) -> bool:
@@ -171,22 +214,37 @@ def without_unstored(config: Any) -> Any:
     if not (keys := config["configurable"].get(UNSTORED)):
         return config
     hidden = {key: value for key, value in config["configurable"].items() if key in keys}
-    configurable = {key: value for key, value in config["configurable"].items() if key not in hidden}
+    configurable = {
+        key: value for key, value in config["configurable"].items() if key not in hidden
+    }
     # langchain-core copies some entries, such as "model", to the metadata.
-    metadata = {key: value for key, value in (config.get("metadata") or {}).items() if key not in hidden or hidden[key] != value}
+    metadata = {
+        key: value
+        for key, value in (config.get("metadata") or {}).items()
+        if key not in hidden or hidden[key] != value
+    }
     return {**config, "configurable": configurable, "metadata": metadata}
 
 
 def is_by_id(answer: object) -> bool:
     """Report whether LangGraph reads the argument of ``Command(resume=...)`` as a map from the ids of interrupts to answers."""
-    return isinstance(answer, dict) and all(isinstance(key, str) and re.fullmatch("[0-9a-f]{32}", key) for key in answer)
+    return isinstance(answer, dict) and all(
+        isinstance(key, str) and re.fullmatch("[0-9a-f]{32}", key) for key in answer
+    )
 
 
 def _questions(writes: Sequence[PendingWrite]) -> list[tuple[str, str]]:
     """Return the task and the id of each interrupt whose task has not finished."""
-    finished = {task for task, channel, _ in writes if channel not in (INTERRUPT, RESUME) and not channel.startswith(ERROR_PREFIX)}
+    finished = {
+        task
+        for task, channel, _ in writes
+        if channel not in (INTERRUPT, RESUME) and not channel.startswith(ERROR_PREFIX)
+    }
     return [
-        (task, question.get("id", "") if isinstance(question, dict) else getattr(question, "id", ""))
+        (
+            task,
+            question.get("id", "") if isinstance(question, dict) else getattr(question, "id", ""),
+        )
         for task, channel, value in writes
         if channel == INTERRUPT and task not in finished
         for question in (value if isinstance(value, (list, tuple)) else [value])
@@ -197,7 +255,9 @@ def is_storable(serde: SerializerProtocol, key: object, value: object) -> bool:
     """Report whether an entry of a config may be stored. LangGraph itself stores scalars, unless their key begins with "__"."""
     if not isinstance(key, str) or key.startswith("__"):
         return False
-    return type(value) in SCALARS or (_is_data(value, MAX_DEPTH, is_secret=bool(SECRET.search(key))) and _survives(serde, value))
+    return type(value) in SCALARS or (
+        _is_data(value, MAX_DEPTH, is_secret=bool(SECRET.search(key))) and _survives(serde, value)
+    )
 
 
 def _is_data(value: object, depth: int, *, is_secret: bool) -> bool:
@@ -206,7 +266,8 @@ def _is_data(value: object, depth: int, *, is_secret: bool) -> bool:
         return all(_is_data(item, depth - 1, is_secret=is_secret) for item in value)
     if type(value) is dict and depth:
         return all(
-            isinstance(key, str) and _is_data(item, depth - 1, is_secret=is_secret or bool(SECRET.search(key)))
+            isinstance(key, str)
+            and _is_data(item, depth - 1, is_secret=is_secret or bool(SECRET.search(key)))
             for key, item in value.items()
         )
     return type(value) in LEAVES and not (is_secret and isinstance(value, str))
@@ -216,6 +277,8 @@ def _survives(serde: SerializerProtocol, value: object) -> bool:
     """Report whether the serializer restores a value unchanged."""
     try:
         copy = load(serde, dump(serde, value))
-        return type(copy) is type(value) and bool(type(value).__eq__ is object.__eq__ or copy == value)
+        return type(copy) is type(value) and bool(
+            type(value).__eq__ is object.__eq__ or copy == value
+        )
     except Exception:
         return False

@@ -25,7 +25,17 @@ from .._store.agent import Owned
 from ._interrupts import ANSWERED
 from ._monitor import RunMonitor
 from ._request import RESUMED_ID, Request, is_by_id
-from ._status import CANCELLED, DONE, DRAINED, EXITED, FAILED, NO_LEASE, STATUS, WAITING, running_labels
+from ._status import (
+    CANCELLED,
+    DONE,
+    DRAINED,
+    EXITED,
+    FAILED,
+    NO_LEASE,
+    STATUS,
+    WAITING,
+    running_labels,
+)
 from ._stream import GraphStream
 from ._takeover import Takeover, decline
 from ._thread import CheckpointLog
@@ -36,7 +46,9 @@ from .record import Record, Value
 
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
-TOPIC_TAG = "v2:"  # release 0.3.0 does not claim topics with this tag; it would ignore the run's request
+TOPIC_TAG = (
+    "v2:"  # release 0.3.0 does not claim topics with this tag; it would ignore the run's request
+)
 
 
 def topics_of(name: str | None) -> tuple[str, str]:
@@ -48,7 +60,14 @@ def topics_of(name: str | None) -> tuple[str, str]:
 class Run:
     """A run of a root graph. It keeps the thread's lock, and the lease in the thread's labels, while it is in progress."""
 
-    def __init__(self, log: CheckpointLog, prefix: str, monitor: RunMonitor, loop: Loop, takeover: Takeover | None) -> None:
+    def __init__(
+        self,
+        log: CheckpointLog,
+        prefix: str,
+        monitor: RunMonitor,
+        loop: Loop,
+        takeover: Takeover | None,
+    ) -> None:
         self._log, self._prefix, self._monitor, self._takeover = log, prefix, monitor, takeover
         self._loop: Loop | None = loop
         self._topic, self._triggers = topics_of(loop.name)[0], loop.triggers
@@ -62,9 +81,14 @@ class Run:
         self.is_takeover = takeover is not None
         self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
         self._saves_command = False  # whether the run begins by saving the writes of a Command
-        self._expected: tuple[str, ...] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
+        self._expected: tuple[
+            str, ...
+        ] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
         self._purges = log.purges  # the purges of the thread before the run's first read
-        self._ended_tasks: tuple[str, dict[str, str]] = "", {}  # a checkpoint, and the first channel that each task has written
+        self._ended_tasks: tuple[str, dict[str, str]] = (
+            "",
+            {},
+        )  # a checkpoint, and the first channel that each task has written
         self._has_open_tasks = False  # whether some task of that checkpoint has not ended
         self.stream: GraphStream | None = None
         self.lock: Hold | None = None
@@ -75,12 +99,16 @@ class Run:
         """Whether the caller has stopped reading the run's stream."""
         self.is_superseded = False
         """Whether another process has saved the thread after this run lost its lease."""
-        self._is_claimed = False  # whether ``hold`` is a claim on the thread, which needs no monitoring
+        self._is_claimed = (
+            False  # whether ``hold`` is a claim on the thread, which needs no monitoring
+        )
         self._has_begun = self._has_ended = False
         self._resumed_at = ""  # the checkpoint at which this run has taken over
         self._position: object = None
         self._idle_polls = 0
-        self._must_continue = False  # whether the run has stopped being idle, and the next poll must restore its lock
+        self._must_continue = (
+            False  # whether the run has stopped being idle, and the next poll must restore its lock
+        )
         self._was_running = False  # whether the thread had work left when the run became idle
         self._unsaved: dict[str, str] | None = None  # the labels that must still replace the lease
         handler = _AsyncEnd(self) if isinstance(loop.manager, AsyncRunManager) else _End(self)
@@ -92,7 +120,9 @@ class Run:
             try:
                 self.lock._acquire(wait)
             except Busy:
-                raise ConcurrentRun(f"another run is in progress on thread {self._log.place.thread!r}") from None
+                raise ConcurrentRun(
+                    f"another run is in progress on thread {self._log.place.thread!r}"
+                ) from None
 
     def prepare(
         self,
@@ -122,22 +152,42 @@ class Run:
                 request = replace(request, replay=(is_branch and record.parent) or record.id)
             forks = is_replay and (not is_branch or record.id != self._log.newest)
             if (command or loop.input is None) and not forks:
-                self._origin, request = record.id, request.with_answers(answer, saved.pending_writes or [])
-                self._saves_command = bool(command and (command.update or command.goto or not is_by_id(answer)))
+                self._origin, request = (
+                    record.id,
+                    request.with_answers(answer, saved.pending_writes or []),
+                )
+                self._saves_command = bool(
+                    command and (command.update or command.goto or not is_by_id(answer))
+                )
         self.request, self.stored = request, request.dump(serde)
 
     def _is_answered(self, record: Record | None) -> bool:
         """Report whether the console has answered the question of a stored request, and no run has received the answer."""
-        if not record or not record.request or not any(write.task == NULL_TASK for write in record.writes):
+        if (
+            not record
+            or not record.request
+            or not any(write.task == NULL_TASK for write in record.writes)
+        ):
             return False
         return ANSWERED in self._log.newest_labels()
 
     def _restore(
-        self, loop: Loop, record: Record | None, saved: CheckpointTuple | None, serde: SerializerProtocol, *, is_secret: bool
+        self,
+        loop: Loop,
+        record: Record | None,
+        saved: CheckpointTuple | None,
+        serde: SerializerProtocol,
+        *,
+        is_secret: bool,
     ) -> None:
         log, version = self._log, self._log.agent.head
         wanted = loop.config["configurable"].get(RESUMED_ID)
-        if not record or not record.request or not saved or (self._takeover and self._takeover.is_outdated(version)):
+        if (
+            not record
+            or not record.request
+            or not saved
+            or (self._takeover and self._takeover.is_outdated(version))
+        ):
             raise self._overtaken()
         try:
             request = Request.load(serde, record)
@@ -149,7 +199,9 @@ class Run:
             raise
         self.is_resumed, self._origin, self.stored = True, record.id, record.request
         if self.has_new_answer:
-            request = replace(request, turn=request.turn + 1, replay="").with_answers(None, saved.pending_writes or [])
+            request = replace(request, turn=request.turn + 1, replay="").with_answers(
+                None, saved.pending_writes or []
+            )
             self.stored = request.dump(serde)
         self.request = request
 
@@ -192,7 +244,9 @@ class Run:
         """Report whether a task of this run has asked a question at a checkpoint."""
         return self._ended_tasks[0] == id and INTERRUPT in self._ended_tasks[1].values()
 
-    def is_waiting(self, record: Record, task: str, channels: Sequence[str], tasks: set[str] | None) -> bool:
+    def is_waiting(
+        self, record: Record, task: str, channels: Sequence[str], tasks: set[str] | None
+    ) -> bool:
         """Record the writes of a task, and report whether each of the step's ``tasks`` has finished or waits for an answer."""
         if task == NULL_TASK or not tasks:
             return False
@@ -202,7 +256,10 @@ class Run:
         ended[task] = next((channel for channel in channels if channel in (INTERRUPT, ERROR)), "")
         if not self.has_asked(record.id) or ERROR in ended.values():
             return False
-        self._has_open_tasks = not tasks <= {*ended, *(write.task for write in record.writes if write.index >= 0)}
+        self._has_open_tasks = not tasks <= {
+            *ended,
+            *(write.task for write in record.writes if write.index >= 0),
+        }
         return not self._has_open_tasks
 
     def begin(self, record: Record | None) -> None:
@@ -227,7 +284,9 @@ class Run:
             elif (self.hold or log.is_served) and self._origin and not self._saves_command:
                 # A node may run before LangGraph saves anything.
                 is_newest = self._origin == log.newest
-                log.relabel(at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None)
+                log.relabel(
+                    at=agent.head, unless={STATUS: DONE}, request=self.stored if is_newest else None
+                )
             if self.stream and not self._has_ended:
                 self.stream.begin(record, continues=bool(self._origin))
         finally:
@@ -246,12 +305,19 @@ class Run:
         updated = checkpoint.get("updated_channels")
         if updated is None or not self._triggers:
             return True
-        return bool(checkpoint["channel_values"].get(TASKS)) or any(name in self._triggers for name in updated)
+        return bool(checkpoint["channel_values"].get(TASKS)) or any(
+            name in self._triggers for name in updated
+        )
 
     @property
     def is_in_doubt(self) -> bool:
         """Whether the lease may have ended since the run's last save."""
-        return self.hold is not None and not self._is_claimed and not self.is_idle and self.hold.left <= 0
+        return (
+            self.hold is not None
+            and not self._is_claimed
+            and not self.is_idle
+            and self.hold.left <= 0
+        )
 
     def confirm(self) -> None:
         """Record that no other process has taken over the thread so far."""
@@ -264,7 +330,9 @@ class Run:
             self.finish()
             return
         position = self._loop.unread_position() if self._loop else None
-        self._idle_polls = self._idle_polls + 1 if position is not None and position == self._position else 0
+        self._idle_polls = (
+            self._idle_polls + 1 if position is not None and position == self._position else 0
+        )
         self._position = position
         if self._idle_polls >= IDLE_POLLS:
             if not self.is_idle:
@@ -272,7 +340,12 @@ class Run:
             self._release()
         elif self.is_idle or self._must_continue:
             self._continue()
-        elif self.is_in_doubt and not self.is_superseded and (hold := self._monitor.hold) and hold.left > 0:
+        elif (
+            self.is_in_doubt
+            and not self.is_superseded
+            and (hold := self._monitor.hold)
+            and hold.left > 0
+        ):
             self._log.relabel(run=self)
 
     def wake(self) -> None:
@@ -282,7 +355,12 @@ class Run:
                 return
             if self._idle_polls >= IDLE_POLLS and loop.unread_position() == self._position:
                 return
-            self.is_idle, self._unsaved, self._idle_polls, self._must_continue = False, None, 0, True
+            self.is_idle, self._unsaved, self._idle_polls, self._must_continue = (
+                False,
+                None,
+                0,
+                True,
+            )
             self.confirm()
             if self._was_running:
                 self._log.status.proceed()
@@ -296,7 +374,9 @@ class Run:
             self._must_continue = False
         if old := self.lock:
             self.lock = Hold(old._db, "locks", old.name, old.ttl, {"capacity": 1})
-            with contextlib.suppress(ConcurrentRun):  # if the other run advances the thread, this run fails at its next checkpoint
+            with contextlib.suppress(
+                ConcurrentRun
+            ):  # if the other run advances the thread, this run fails at its next checkpoint
                 self.acquire_lock(0)
         try:
             if self._was_running:
@@ -311,19 +391,32 @@ class Run:
         if not loop:
             return False
         status = self._status_after(error) if error else DONE if loop.is_done else WAITING
-        if status == WAITING and loop.is_draining and self._has_open_tasks and self.has_asked(self._log.newest):
+        if (
+            status == WAITING
+            and loop.is_draining
+            and self._has_open_tasks
+            and self.has_asked(self._log.newest)
+        ):
             status = DRAINED  # LangGraph reports only the question if it drains a subgraph in the same step
         labels = {STATUS: status}
         takeover = self._takeover
-        if error and self._log.is_served:  # a sync node can outlive its run, and must not save under the server's next claim
+        if (
+            error and self._log.is_served
+        ):  # a sync node can outlive its run, and must not save under the server's next claim
             self.is_superseded = True
         if status in (EXITED, DRAINED):
-            resumes = takeover.resumes + (status == EXITED) if takeover and self._log.newest == self._resumed_at else 0
+            resumes = (
+                takeover.resumes + (status == EXITED)
+                if takeover and self._log.newest == self._resumed_at
+                else 0
+            )
             labels = running_labels(self._prefix, self._topic, NO_LEASE, resumes)
         if takeover:
             takeover.is_drained = status == DRAINED
             # Leave the claim's lease in the labels, so that the thread is due again unless another writer has continued it.
-            self.is_superseded = self.is_superseded or (status == FAILED and takeover.grant.own.hold.left <= 0)
+            self.is_superseded = self.is_superseded or (
+                status == FAILED and takeover.grant.own.hold.left <= 0
+            )
         self._leave(labels, is_idle=False)
         if self.lock or self._unsaved:
             return True
@@ -332,7 +425,9 @@ class Run:
 
     def _status_after(self, error: BaseException) -> str:
         is_interrupted = isinstance(error, (asyncio.CancelledError, KeyboardInterrupt))
-        if isinstance(error, SystemExit) or (is_interrupted and self._takeover):  # a takeover has no caller that could abandon it
+        if isinstance(error, SystemExit) or (
+            is_interrupted and self._takeover
+        ):  # a takeover has no caller that could abandon it
             return EXITED
         if type(error).__name__ == "GraphDrained":
             return DRAINED
@@ -347,12 +442,19 @@ class Run:
             was_idle, self.is_idle, self._has_ended = self.is_idle, is_idle, not is_idle
             if self._has_ended and self in status.runs:
                 status.runs.remove(self)
-            if self.hold and not was_idle and not (self.is_takeover and self.is_superseded) and not status.active():
+            if (
+                self.hold
+                and not was_idle
+                and not (self.is_takeover and self.is_superseded)
+                and not status.active()
+            ):
                 stopped = status.stopped_at(self._log.newest) if self.stream else None
                 self._was_running, labels = bool(status.lease and not stopped), stopped or labels
                 if status.lease:
                     self._unsaved = labels
-                status.stop(self._log.newest, labels if status.lease else status.labels(self._log.newest))
+                status.stop(
+                    self._log.newest, labels if status.lease else status.labels(self._log.newest)
+                )
 
     def finish(self) -> None:
         """Remove the lease from the thread's labels, and release the lock. After an outage, the monitor retries."""
@@ -376,7 +478,10 @@ class Run:
 
 def run_of(manager: BaseRunManager) -> Run | None:
     """Return the run that follows these callbacks, if there is one."""
-    return next((handler.run for handler in manager.handlers if isinstance(handler, (_End, _AsyncEnd))), None)
+    return next(
+        (handler.run for handler in manager.handlers if isinstance(handler, (_End, _AsyncEnd))),
+        None,
+    )
 
 
 class _End(BaseCallbackHandler):

@@ -35,7 +35,9 @@ class Scope:
     def __init__(self, run: Run, place: Place, loop: Loop) -> None:
         parent = scope_of(loop.config) if place.ns else None
         self.run, self.place = run, place
-        self._is_unapproved: bool = bool(parent and parent._is_unapproved)  # whether the request has saved the first checkpoint
+        self._is_unapproved: bool = bool(
+            parent and parent._is_unapproved
+        )  # whether the request has saved the first checkpoint
         self.progress = Progress(loop)
         self.newest = ""
         """The id of the last checkpoint that this call has passed to the saver."""
@@ -64,7 +66,11 @@ class Scope:
         """Return the labels for a checkpoint of this graph."""
         request = self.run.request
         labels = {REQUEST: f"{request.id}/{request.turn}/{self.progress.last_step}"}
-        return {**labels, BREAKPOINT: "after"} if self.progress.stops_after == metadata.get("step", "") else labels
+        return (
+            {**labels, BREAKPOINT: "after"}
+            if self.progress.stops_after == metadata.get("step", "")
+            else labels
+        )
 
     def has_saved(self, record: Record) -> bool:
         """Report whether the run's request has saved a checkpoint."""
@@ -72,7 +78,11 @@ class Scope:
 
     def resume(self, loop: Loop, record: Record, saved: CheckpointTuple) -> CheckpointTuple:
         """Prepare a resumed run to continue this graph from a checkpoint, and return the checkpoint as the run must see it."""
-        request, writes, is_own = self.run.request, saved.pending_writes or [], self.has_saved(record)
+        request, writes, is_own = (
+            self.run.request,
+            saved.pending_writes or [],
+            self.has_saved(record),
+        )
         self._is_unapproved = self._is_unapproved or is_own
         if self.place.ns and self._is_unapproved and saved.metadata.get("parents") != loop.parents:
             loop.take_input()  # the checkpoint is the subgraph's memory of an earlier call
@@ -80,14 +90,18 @@ class Scope:
             turn, _, last_step = record.labels.get(REQUEST, "").partition("/")[2].partition("/")
             loop.continue_unapproved(
                 saved.checkpoint,
-                last_step=int(last_step) if is_own and last_step and turn == str(request.turn) else None,
+                last_step=int(last_step)
+                if is_own and last_step and turn == str(request.turn)
+                else None,
                 stops=BREAKPOINT in record.labels,
             )
         if self.run.has_new_answer:
             return saved
         # An answer without an id would go to the next question, even if the interrupted run has already used that answer.
         loop.configure(RESUME_MAP, request.unused_answers(writes))
-        return saved._replace(pending_writes=[write for write in writes if write[:2] != (NULL_TASK, RESUME)])
+        return saved._replace(
+            pending_writes=[write for write in writes if write[:2] != (NULL_TASK, RESUME)]
+        )
 
 
 def scope_of(config: RunnableConfig) -> Scope | None:

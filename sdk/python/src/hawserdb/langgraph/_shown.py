@@ -16,7 +16,9 @@ from .._store.agent import Agent
 from .._store.stream_writer import well_formed
 
 MESSAGE = "message:"  # begins the name of a step that no task has streamed; LangGraph forbids a colon in the name of a node
-TASK = re.compile(r" (\d+)(?:\.\d+)*(?: / |$)")  # finds the root graph's step number in the name of a task
+TASK = re.compile(
+    r" (\d+)(?:\.\d+)*(?: / |$)"
+)  # finds the root graph's step number in the name of a task
 OLDEST = "-1"  # the offset of a stream's oldest event
 MAX_COMMITS = 10_000  # after this many commits the stream is read again, which drops the steps that have expired
 
@@ -67,7 +69,9 @@ class Shown:
         """Apply the events that any process has stored since the last call."""
         while True:
             try:
-                page = agent._db.call("GET", "streams/" + agent.name, query={"offset": self._offset})
+                page = agent._db.call(
+                    "GET", "streams/" + agent.name, query={"offset": self._offset}
+                )
             except HawserError as error:
                 if error.code != "compacted" or self._offset == OLDEST:
                     raise
@@ -90,7 +94,11 @@ class Shown:
             step.is_committed = True
             self.committed.add(step.digest)
             self._commits += 1
-        elif kind == "chunk" and isinstance(event["value"], str) and (step := step or _new_step(name)):
+        elif (
+            kind == "chunk"
+            and isinstance(event["value"], str)
+            and (step := step or _new_step(name))
+        ):
             step.hash.update(well_formed(event["value"]).encode())
             self.steps[name], step.is_committed = step, False
 

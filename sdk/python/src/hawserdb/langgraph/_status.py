@@ -22,12 +22,16 @@ from .record import Value
 
 LEASE = "hawser.lease"  # the lease of the process that runs the thread
 CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
-DECLINED = "hawser.declined"  # beside CRASHED: the reason for which the run's arguments cannot be restored
+DECLINED = (
+    "hawser.declined"  # beside CRASHED: the reason for which the run's arguments cannot be restored
+)
 UNSAVED = "unsaved"  # beside LEASE: the newest checkpoint belongs to another request than the run in progress
 RESUMES = "resumes"  # the number of takeovers since the newest checkpoint
 STATUS = "status"  # how the last run has ended
 DONE, WAITING, FAILED, CANCELLED = "done", "waiting", "failed", "cancelled"
-EXITED = "exited"  # the process is exiting, so the thread is due at once; this status is never stored
+EXITED = (
+    "exited"  # the process is exiting, so the thread is due at once; this status is never stored
+)
 DRAINED = "drained"  # like EXITED, but the run does not count as a crash
 NO_LEASE = "0" * 32  # the id of a lease that is never open
 
@@ -64,11 +68,20 @@ class ThreadStatus:
         self.runs: list[ThreadRun] = []
         self.lease = ""
         """The lease that this process may have left in the labels of the newest version."""
-        self._stop: tuple[str, dict[str, str]] | None = None  # the checkpoint at which the runs have stopped, and its labels
+        self._stop: tuple[str, dict[str, str]] | None = (
+            None  # the checkpoint at which the runs have stopped, and its labels
+        )
 
     def active(self) -> ThreadRun | None:
         """Return the newest run that is in progress and has a lease."""
-        return next((run for run in reversed(self.runs) if run.hold and not run.is_idle and not run.is_superseded), None)
+        return next(
+            (
+                run
+                for run in reversed(self.runs)
+                if run.hold and not run.is_idle and not run.is_superseded
+            ),
+            None,
+        )
 
     def stop(self, id: str, labels: dict[str, str]) -> None:  # noqa: A002
         """Use ``labels`` instead of a run's labels for as long as ``id`` is the newest checkpoint."""
@@ -104,7 +117,11 @@ class ThreadStatus:
                 return {}
             labels = run.labels(newest)
             self.lease = labels[LEASE]
-            return labels if any(each.stored == request for each in self.runs) else {**labels, UNSAVED: "true"}
+            return (
+                labels
+                if any(each.stored == request for each in self.runs)
+                else {**labels, UNSAVED: "true"}
+            )
 
     def on_saved(self, labels: dict[str, str]) -> None:
         """Record that the newest version has the labels from ``labels``."""

@@ -31,7 +31,10 @@ from .compat import NULL_TASK, Loop, tasks_after
 from .record import Record
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task
-MAX_WAIT, POLL = 600.0, 0.01  # seconds for which chunks wait for the first checkpoint of a thread, and between two checks
+MAX_WAIT, POLL = (
+    600.0,
+    0.01,
+)  # seconds for which chunks wait for the first checkpoint of a thread, and between two checks
 
 
 class _Task(NamedText):
@@ -48,7 +51,9 @@ class GraphStream(BaseCallbackHandler):
     raise_error = True
     ignore_llm = ignore_chat_model = ignore_agent = ignore_retriever = ignore_custom_event = True
 
-    def __init__(self, run: ThreadRun, log: CheckpointLog, loop: Loop, reconciler: Reconciler) -> None:
+    def __init__(
+        self, run: ThreadRun, log: CheckpointLog, loop: Loop, reconciler: Reconciler
+    ) -> None:
         self._run, self._log, self._reconciler, self._loop = run, log, reconciler, loop.ref
         self._has_input = loop.input is not None
         self._is_resumed = loop.input is None or isinstance(loop.input, Command)
@@ -59,7 +64,9 @@ class GraphStream(BaseCallbackHandler):
         self._lock = threading.Lock()  # guards the collections below
         self._tasks: dict[str, _Task] = {}  # the running tasks, by namespace
         self._namespaces: dict[UUID, str] = {}  # of the running tasks
-        self._finished: dict[str, Output] = {}  # of the tasks that have streamed and succeeded, by name
+        self._finished: dict[
+            str, Output
+        ] = {}  # of the tasks that have streamed and succeeded, by name
         tokens = TokenHandler(self._calls_of, lambda text: reconciler.withheld.add(digest_of(text)))
         loop.add_handlers(self, tokens, inherited=True)
 
@@ -82,7 +89,9 @@ class GraphStream(BaseCallbackHandler):
         """Return the handle for the next append. Raise ConcurrentRun if another process has taken over the thread."""
         log, end = self._log, now() + MAX_WAIT
         with blocking():
-            while not (log.agent.head or self._has_ended.wait(POLL) or now() > end):  # the first checkpoint creates the agent
+            while not (
+                log.agent.head or self._has_ended.wait(POLL) or now() > end
+            ):  # the first checkpoint creates the agent
                 pass
             if log.status.is_in_doubt:
                 log.refresh()
@@ -90,15 +99,23 @@ class GraphStream(BaseCallbackHandler):
             self._run.give_way()
         return log.agent
 
-    def on_chain_start(self, *_: Any, run_id: UUID, metadata: Mapping[str, Any] | None = None, **options: Any) -> None:
+    def on_chain_start(
+        self, *_: Any, run_id: UUID, metadata: Mapping[str, Any] | None = None, **options: Any
+    ) -> None:
         """Register a task. It is the outermost chain with its namespace."""
         with self._lock:
-            if not metadata or not (namespace := metadata.get(NAMESPACE)) or namespace in self._tasks:
+            if (
+                not metadata
+                or not (namespace := metadata.get(NAMESPACE))
+                or namespace in self._tasks
+            ):
                 return
             path = "".join(f".{index}" for index in _indexes(metadata.get("langgraph_path", ())))
             name = f"{self._prefix(namespace)}{metadata.get('langgraph_node')} {metadata.get('langgraph_step')}{path}"
             self._tasks[namespace], self._namespaces[run_id] = _Task(self._writer, name), namespace
-        if self._is_resumed:  # an earlier run may have streamed for this task, and this attempt may stream nothing
+        if (
+            self._is_resumed
+        ):  # an earlier run may have streamed for this task, and this attempt may stream nothing
             Output(self._writer, name).reset()
 
     def _prefix(self, namespace: str) -> str:
@@ -125,7 +142,9 @@ class GraphStream(BaseCallbackHandler):
     def _end_task(self, task: _Task, error: BaseException | None) -> None:
         output = task.output
         output.is_closed = True
-        if error and not isinstance(error, GraphBubbleUp):  # interrupts and commands to a parent graph are not failures
+        if error and not isinstance(
+            error, GraphBubbleUp
+        ):  # interrupts and commands to a parent graph are not failures
             self._discard(task)
             return
         if error and not isinstance(error, ParentCommand):
@@ -133,7 +152,9 @@ class GraphStream(BaseCallbackHandler):
         if not output.has_chunks:
             return
         if self._log.agent.head:
-            block(self._writer.flush())  # LangGraph saves the task's writes next, and then never repeats the task
+            block(
+                self._writer.flush()
+            )  # LangGraph saves the task's writes next, and then never repeats the task
             output.check()
         if not isinstance(error, GraphInterrupt):
             with self._lock:
@@ -142,7 +163,11 @@ class GraphStream(BaseCallbackHandler):
     def _discard(self, task: _Task) -> None:
         """Reset a task. Also reset its subgraphs, if a checkpoint can restore the text of the nodes that do not run again."""
         with self._lock:
-            names = [name for name in self._finished if self._reconciler.has_messages and name.startswith(task.name + " / ")]
+            names = [
+                name
+                for name in self._finished
+                if self._reconciler.has_messages and name.startswith(task.name + " / ")
+            ]
             outputs = [task.output, *map(self._finished.pop, names)]
         for output in outputs:
             output.is_closed = True
@@ -158,7 +183,9 @@ class GraphStream(BaseCallbackHandler):
             abandoned = [*self._tasks.values()]
         for task in abandoned:
             self._discard(task)
-        if not error and not self._reconciler.has_messages:  # no checkpoint covers the tasks beside an interrupt
+        if (
+            not error and not self._reconciler.has_messages
+        ):  # no checkpoint covers the tasks beside an interrupt
             for output in self._finished.values():
                 if not (step := self._log.shown.steps.get(output.step)) or not step.is_committed:
                     output.commit()
@@ -171,20 +198,33 @@ class GraphStream(BaseCallbackHandler):
 
     def _show_last(self, record: Record) -> bool:
         """Show the newest checkpoint. If another writer has saved it, only repair the effects of this run's late events."""
-        is_own = not self._run.is_superseded and (record.id == self._first or record.request == self._run.stored)
-        if tasks := tasks_after(self._loop(), record.id):  # LangGraph ignores the writes of a node that a deploy has removed
+        is_own = not self._run.is_superseded and (
+            record.id == self._first or record.request == self._run.stored
+        )
+        if tasks := tasks_after(
+            self._loop(), record.id
+        ):  # LangGraph ignores the writes of a node that a deploy has removed
             record = replace(
-                record, writes=tuple(write for write in record.writes if write.task in tasks or write.task == NULL_TASK)
+                record,
+                writes=tuple(
+                    write
+                    for write in record.writes
+                    if write.task in tasks or write.task == NULL_TASK
+                ),
             )
         previews: float = bool(record.writes or (is_own and self._is_paused))
         if not is_own and self._has_successor():
             previews = math.inf
-        return self._reconciler.show(record, previews=previews, with_writes=True, withholds=not is_own)
+        return self._reconciler.show(
+            record, previews=previews, with_writes=True, withholds=not is_own
+        )
 
     def _has_successor(self) -> bool:
         """Report whether another run is in progress on the thread."""
         status = self._log.status
-        return status.active() not in (None, self._run) or self._log.newest_labels().get(LEASE) not in (None, status.lease)
+        return status.active() not in (None, self._run) or self._log.newest_labels().get(
+            LEASE
+        ) not in (None, status.lease)
 
 
 def _indexes(path: Any) -> Iterator[int]:

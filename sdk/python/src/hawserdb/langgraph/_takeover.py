@@ -35,7 +35,9 @@ RETRY = 5.0  # seconds after which a thread is offered again that this process c
 
 log = logging.getLogger("hawserdb")
 
-_current: contextvars.ContextVar[Takeover | None] = contextvars.ContextVar("hawserdb takeover", default=None)
+_current: contextvars.ContextVar[Takeover | None] = contextvars.ContextVar(
+    "hawserdb takeover", default=None
+)
 
 
 def current_takeover(thread: CheckpointLog) -> Takeover | None:
@@ -74,11 +76,18 @@ class Takeover:
         """Make the saver write under the claim, and report whether the thread must be resumed. Always call ``close``."""
         own, version, saver = self.grant.own, self.grant.version, self._saver
         place = place_at(saver._prefix, own.name)
-        if not place or place.ns or version.content_type != CONTENT_TYPE or LEASE not in version.labels:
+        if (
+            not place
+            or place.ns
+            or version.content_type != CONTENT_TYPE
+            or LEASE not in version.labels
+        ):
             postpone(own, RETRY)  # the agent belongs to another kind of worker
             return False
         thread = saver._logs[own.name]
-        if thread.status.active() or thread.is_taken_over:  # this process was only paused, and its run continues
+        if (
+            thread.status.active() or thread.is_taken_over
+        ):  # this process was only paused, and its run continues
             postpone(own, RETRY)
             return False
         self._log, thread.is_taken_over = thread, True
@@ -92,12 +101,16 @@ class Takeover:
         if self.resumes >= MAX_RESUMES:
             if thread.give_up(version.number, {CRASHED: str(self.resumes + 1)}):
                 log.error(
-                    "thread %r is no longer resumed: its process died %s times at one step", thread.place.thread, self.resumes + 1
+                    "thread %r is no longer resumed: its process died %s times at one step",
+                    thread.place.thread,
+                    self.resumes + 1,
                 )
             return False
         try:
             if UNSAVED in version.labels:
-                raise CannotResume("the newest checkpoint does not contain the input of the crashed run")
+                raise CannotResume(
+                    "the newest checkpoint does not contain the input of the crashed run"
+                )
             self.config = Request.load(saver.serde, record).config_for(thread.place.thread)
         except CannotResume as error:
             decline(thread, version.number, error)
@@ -141,14 +154,22 @@ class Takeover:
 def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
     """Yield open takeovers of the ``wanted`` topics, by default of all, until no thread is due or a run is drained."""
     check_release()
-    queues = [queue for queue in _queues(saver) if queue["prefix"] == saver._prefix and (not wanted or queue["topic"] in wanted)]
+    queues = [
+        queue
+        for queue in _queues(saver)
+        if queue["prefix"] == saver._prefix and (not wanted or queue["topic"] in wanted)
+    ]
     # A thread counts as running until the lease of its dead process has expired.
     end = now() + (saver._ttl + 1 if any(queue["running"] for queue in queues) else 0)
     claimer, seen = Claimer(saver.hawser, saver._prefix, saver._ttl), set[tuple[str, int]]()
-    with contextlib.ExitStack() as skipped:  # keep the claims of skipped threads, which would otherwise be due again at once
+    with (
+        contextlib.ExitStack() as skipped
+    ):  # keep the claims of skipped threads, which would otherwise be due again at once
         for i in range(0, len(queues), MAX_TOPICS):
             topics = [Topic(queue["topic"]) for queue in queues[i : i + MAX_TOPICS]]
-            while (grants := claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))) or now() < end:
+            while (
+                grants := claimer.claim(1, topics, min(max(end - now(), 0), LONG_POLL))
+            ) or now() < end:
                 for grant in grants:
                     takeover, key = Takeover(saver, grant), (grant.own.name, grant.version.number)
                     try:
@@ -184,6 +205,10 @@ def end_runs_under(thread: CheckpointLog, claim: Hold) -> None:
 
 def _queues(saver: Saver) -> list[dict[str, Any]]:
     if not has_queues(saver.hawser):
-        log.warning("finding crashed threads needs feature level 4, so upgrade all nodes to 0.3.0 or later")
+        log.warning(
+            "finding crashed threads needs feature level 4, so upgrade all nodes to 0.3.0 or later"
+        )
         return []
-    return list(saver.hawser.call("GET", "queues", query={"prefix": saver._prefix}).json()["queues"])
+    return list(
+        saver.hawser.call("GET", "queues", query={"prefix": saver._prefix}).json()["queues"]
+    )

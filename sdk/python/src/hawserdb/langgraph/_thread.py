@@ -21,7 +21,17 @@ from ._shown import Shown
 from ._status import LEASE, ThreadRun, ThreadStatus
 from .errors import CheckpointGone
 from .place import Place
-from .record import CARRIES, CONTENT_TYPE, Record, Unpacked, Value, Write, channel_offsets, pack, unpack
+from .record import (
+    CARRIES,
+    CONTENT_TYPE,
+    Record,
+    Unpacked,
+    Value,
+    Write,
+    channel_offsets,
+    pack,
+    unpack,
+)
 
 T = TypeVar("T")
 ID = "checkpoint"  # the label with the id of a version's record
@@ -31,10 +41,16 @@ RESTORED = "hawser.archive"  # the label of a version that was restored from an 
 MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
-BATCH_WAIT = 0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
-INPUT_WAIT = 0.01  # seconds that the first checkpoint of a run waits for its writes, for the same reason
+BATCH_WAIT = (
+    0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
+)
+INPUT_WAIT = (
+    0.01  # seconds that the first checkpoint of a run waits for its writes, for the same reason
+)
 CARRY_WAIT = 0.02  # seconds that the writes of a step's only task wait for the next checkpoint, which then carries them
-MAX_CARRIED = 64 << 10  # bytes of carried writes, which count towards the size limit of their carrier
+MAX_CARRIED = (
+    64 << 10
+)  # bytes of carried writes, which count towards the size limit of their carrier
 MAX_REMOVED = 512  # versions per call
 
 
@@ -78,7 +94,10 @@ class HeldWrites(NamedTuple):
     def is_small(self) -> bool:
         """Report whether a checkpoint may carry the writes."""
         try:
-            return sum(len(piece) for write in self.serialize() for piece in write.value.pieces) <= MAX_CARRIED
+            return (
+                sum(len(piece) for write in self.serialize() for piece in write.value.pieces)
+                <= MAX_CARRIED
+            )
         except Exception:  # the change raises this error again when it is applied
             return False
 
@@ -123,16 +142,22 @@ class CheckpointLog:
         self.is_taken_over = False
         """Whether this process holds the claim by which it resumes the thread after a crash."""
         self._unchecked = 0  # the version for which the check for a purge has failed
-        self._is_covered = False  # whether this log has saved another record after the newest checkpoint
+        self._is_covered = (
+            False  # whether this log has saved another record after the newest checkpoint
+        )
         self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
-        self._offsets: Mapping[str, int] = {}  # the positions of large channels in the state that this log saved last
+        self._offsets: Mapping[
+            str, int
+        ] = {}  # the positions of large channels in the state that this log saved last
 
     def enqueue(self, change: Change) -> None:
         """Queue a change. The caller must then call ``wait``, or wait for the change's delay and call ``save``."""
         if change.may_be_early or change.expects_writes:
             change.delay = Wait(BATCH_WAIT if change.may_be_early else INPUT_WAIT)
-        self._changes.append(change)  # before the check, so that a concurrent save either finds the change or affects the check
+        self._changes.append(
+            change
+        )  # before the check, so that a concurrent save either finds the change or affects the check
         if change.delay and not self._is_early(change):
             change.delay = None
 
@@ -147,7 +172,11 @@ class CheckpointLog:
         """Report whether a change has arrived before its counterpart: writes before their checkpoint, or the reverse."""
         if not self._is_known or change.id <= self.last:
             return False
-        return all(other.may_be_early == change.may_be_early for other in self._changes.copy() if other.id == change.id)
+        return all(
+            other.may_be_early == change.may_be_early
+            for other in self._changes.copy()
+            if other.id == change.id
+        )
 
     def wait(self, change: Change) -> None:
         """Wait until a change is saved, or raise its error."""
@@ -167,7 +196,10 @@ class CheckpointLog:
     def _save_queued(self, id: str) -> None:  # noqa: A002
         """Save the queued changes to a record. Held writes that are too large for it are saved first."""
         group = [change for change in self._changes.copy() if change.id == id]
-        held = next((change.held for change in group if change.held and not change.held.change.is_done), None)
+        held = next(
+            (change.held for change in group if change.held and not change.held.change.is_done),
+            None,
+        )
         if held and held.change.id < id and not held.is_small():
             self._save_queued(held.change.id)
             held = None
@@ -189,7 +221,9 @@ class CheckpointLog:
             change.tagging = Tagging.of(tags) if tags and not self.agent.head else None
             if existing is None:
                 return record
-            return (existing if existing.checkpoint else record).add((*record.writes, *existing.writes))
+            return (existing if existing.checkpoint else record).add(
+                (*record.writes, *existing.writes)
+            )
 
         change = Change(record.id, apply)
         self.enqueue(change)
@@ -201,26 +235,37 @@ class CheckpointLog:
         try:
             self.status.wake()
             self._repeat(group, held)
-            if not self._changes:  # otherwise the last queued change saves the newest checkpoint again
+            if (
+                not self._changes
+            ):  # otherwise the last queued change saves the newest checkpoint again
                 self._resave_newest()
         except Exception as failure:
             error, self._is_known = failure, False
-        except BaseException:  # such as KeyboardInterrupt, which must not be raised in other threads
-            error, self._is_known = OutcomeUnknown("the process was interrupted during a save"), False
+        except (
+            BaseException
+        ):  # such as KeyboardInterrupt, which must not be raised in other threads
+            error, self._is_known = (
+                OutcomeUnknown("the process was interrupted during a save"),
+                False,
+            )
             raise
         finally:
             for change in group:
                 change.error = change.error or error
                 change.is_done = True
             for change in (*group, *self._changes.copy()):
-                if (delay := change.delay) and (change.is_done or (change.id <= self.last and not change.is_held)):
+                if (delay := change.delay) and (
+                    change.is_done or (change.id <= self.last and not change.is_held)
+                ):
                     delay.end()
 
     def _repeat(self, group: Sequence[Change], held: HeldWrites | None) -> None:
         """Apply changes to the current record and save it, retrying after conflicts."""
         purges = self.root.purges if self.root else 0
         for attempt in range(MAX_CONFLICTS):
-            if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
+            if not self._is_known or (
+                self.deleted and not self.agent.head
+            ):  # a deleted thread may have been undeleted
                 self.refresh(after_conflict=attempt > 0)
             before = record = self.find(group[0].id)
             for change in group:
@@ -233,12 +278,22 @@ class CheckpointLog:
                 return
             if self.root:
                 self.root._check_owner()
-            parent = self.find(record.parent) if held and held.change.id == record.parent == self.newest < record.id else None
+            parent = (
+                self.find(record.parent)
+                if held and held.change.id == record.parent == self.newest < record.id
+                else None
+            )
             if held and parent and not parent.writes:
                 record = record.carry(held.serialize())
             is_first = not self.agent.head
             try:
-                self._save(record, next((change.tagging for change in group if change.tagging and not change.error), None))
+                self._save(
+                    record,
+                    next(
+                        (change.tagging for change in group if change.tagging and not change.error),
+                        None,
+                    ),
+                )
             except Conflict:
                 self._is_known = False
                 if attempt == MAX_CONFLICTS - 1:
@@ -285,8 +340,13 @@ class CheckpointLog:
 
     def purge_error(self) -> CheckpointGone:
         """Return the error of a save that is based on a purged version."""
-        error = CheckpointGone(f"thread {self.place.thread!r} was purged, so a run cannot continue from its checkpoints")
-        error.reason_code, error.advice = PURGED, "Start a new run, which begins with an empty thread"
+        error = CheckpointGone(
+            f"thread {self.place.thread!r} was purged, so a run cannot continue from its checkpoints"
+        )
+        error.reason_code, error.advice = (
+            PURGED,
+            "Start a new run, which begins with an empty thread",
+        )
         return error
 
     def _resave_newest(self) -> None:
@@ -303,12 +363,19 @@ class CheckpointLog:
         claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
         owners = [holder for holder in claim["holders"] if not holder["ending"]]
         if claim["fenced"] and fence not in [holder["fence"] for holder in owners]:
-            error = Fenced(f"thread {self.place.thread!r} is fenced: only its owner can write to its subgraphs")
+            error = Fenced(
+                f"thread {self.place.thread!r} is fenced: only its owner can write to its subgraphs"
+            )
             error.owner = owners[0]["instance"] if owners else ""
             raise error
 
     def relabel(
-        self, *, at: int = 0, unless: Mapping[str, str] | None = None, request: Value | None = None, run: ThreadRun | None = None
+        self,
+        *,
+        at: int = 0,
+        unless: Mapping[str, str] | None = None,
+        request: Value | None = None,
+        run: ThreadRun | None = None,
     ) -> bool:
         """Save the newest checkpoint again with the current status, and report whether it was saved.
 
@@ -373,13 +440,23 @@ class CheckpointLog:
         # The newest version must carry the thread's open question, even if it stores a late write to an old checkpoint.
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
-        labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
+        labels = {
+            ID: record.id,
+            **without_question(record.labels),
+            **({} if question is None else {ASKS: question}),
+        }
         if question is not None and self.is_served:
             labels[SERVED] = "true"
         status = self.status.labels(newest, current.request if current else None)
         offsets = channel_offsets(record, state)
-        hints = [(self._offsets[name], offset) for name, offset in offsets.items() if name in self._offsets]
-        self.agent._save_encoded(state, CONTENT_TYPE, labels={**labels, **status}, hints=hints, tagging=tagging)
+        hints = [
+            (self._offsets[name], offset)
+            for name, offset in offsets.items()
+            if name in self._offsets
+        ]
+        self.agent._save_encoded(
+            state, CONTENT_TYPE, labels={**labels, **status}, hints=hints, tagging=tagging
+        )
         self._offsets = offsets
         self.is_purged = False
         self.status.on_saved(status)
@@ -408,7 +485,9 @@ class CheckpointLog:
                 self.is_purged = False
                 if head != self.agent.head:
                     self.status.on_foreign_save()
-                is_writing = after_conflict or self.status.runs  # a new thread may have the name of a purged one
+                is_writing = (
+                    after_conflict or self.status.runs
+                )  # a new thread may have the name of a purged one
                 self._check_purge(head if head != self.agent.head and is_writing else 0)
                 self.newest, self.last, self.size = stored.newest, stored.last, stored.size
                 self.place = self.place.resolve(stored.place)
@@ -420,15 +499,21 @@ class CheckpointLog:
     def _check_newest(self) -> None:
         """Fall back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names."""
         if self.newest and not self.find(self.newest):
-            records = (self.find(version.id) for version in newest_first(self.agent._db, self.agent.name))
-            self.newest = next((record.id for record in records if record and record.checkpoint), "")
+            records = (
+                self.find(version.id) for version in newest_first(self.agent._db, self.agent.name)
+            )
+            self.newest = next(
+                (record.id for record in records if record and record.checkpoint), ""
+            )
 
     def _load(self, **which: Any) -> Unpacked:
         """Load a state. After a timeout, look up the state's size, and retry if that size needs a longer timeout."""
         try:
             return self.agent._load(unpack, wait=time_for(self.size), **which)
         except Unavailable as error:
-            newest = self.agent.show().version if isinstance(error.__cause__, TimeoutError) else None
+            newest = (
+                self.agent.show().version if isinstance(error.__cause__, TimeoutError) else None
+            )
             if not newest or time_for(newest.size) <= time_for(self.size):
                 raise
             return self.agent._load(unpack, wait=time_for(newest.size), **which)
@@ -448,7 +533,11 @@ class CheckpointLog:
 
     def _complete(self, record: Record) -> Record:
         """Return a record with the writes that its child carries."""
-        if not record.writes and record.id < self.newest and (carrier := _carrier_of(self.agent._db, self.agent.name, record.id)):
+        if (
+            not record.writes
+            and record.id < self.newest
+            and (carrier := _carrier_of(self.agent._db, self.agent.name, record.id))
+        ):
             with contextlib.suppress(NotFound, VersionGone):
                 return record.add(self._load(version=carrier).record.carried)
         return record
@@ -468,7 +557,9 @@ class CheckpointLog:
             if any(change.is_held and change.id == self.newest for change in self._changes.copy()):
                 self._save_queued(self.newest)
             self.refresh()
-            if id and id != self.newest:  # the record may have been removed, which creates no version
+            if (
+                id and id != self.newest
+            ):  # the record may have been removed, which creates no version
                 self._records.pop(id, None)
             if not id:
                 self._check_newest()
@@ -477,7 +568,12 @@ class CheckpointLog:
 
     def is_truncated(self) -> bool:
         """Report whether checkpoints before the oldest one were removed."""
-        oldest = self.find(min((version.id for version in newest_first(self.agent._db, self.agent.name)), default=""))
+        oldest = self.find(
+            min(
+                (version.id for version in newest_first(self.agent._db, self.agent.name)),
+                default="",
+            )
+        )
         return bool(oldest and oldest.parent)
 
     def delete(self) -> None:
@@ -487,7 +583,9 @@ class CheckpointLog:
                 self.refresh()
                 if not self.agent.head:
                     return
-                with contextlib.suppress(Conflict, NotFound):  # another process changed or deleted the agent first
+                with contextlib.suppress(
+                    Conflict, NotFound
+                ):  # another process changed or deleted the agent first
                     self._as_owner(lambda: self.agent.delete())
                 self._is_known = False
 
@@ -525,7 +623,11 @@ class CheckpointLog:
                 self._is_known = False
                 if attempt == MAX_CONFLICTS - 1:
                     raise
-        numbers = [version["version"] for version in versions if version["labels"][ID] in gone and not version["pinned"]]
+        numbers = [
+            version["version"]
+            for version in versions
+            if version["labels"][ID] in gone and not version["pinned"]
+        ]
         for i in range(0, len(numbers), MAX_REMOVED):
             self.agent.remove(*numbers[i : i + MAX_REMOVED])
         for id in gone:  # noqa: A001
@@ -579,13 +681,20 @@ def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[R
     seen: set[str] = set()
     ahead: list[RecordVersion] = []
     carriers = {id: _carrier_of(hawser, name, id)} if id else {}
-    for version in _versions(hawser, name, label=[f"{ID}={id}"]) if id else _current_versions(hawser, name):
+    for version in (
+        _versions(hawser, name, label=[f"{ID}={id}"]) if id else _current_versions(hawser, name)
+    ):
         record_id = version["labels"][ID]
         carriers.setdefault(version["labels"].get(CARRIES, ""), version["version"])
         if record_id not in seen:
             seen.add(record_id)
             carrier = carriers.pop(record_id, 0)
-            bisect.insort(ahead, RecordVersion(record_id, name, version["version"], version["size"], version["labels"], carrier))
+            bisect.insort(
+                ahead,
+                RecordVersion(
+                    record_id, name, version["version"], version["size"], version["labels"], carrier
+                ),
+            )
         if len(ahead) > LOOKAHEAD:
             yield ahead.pop()
     yield from reversed(ahead)
@@ -595,7 +704,13 @@ def _carrier_of(hawser: Client, name: str, id: str) -> int:  # noqa: A002
     """Return the version that carries the writes of a record, or 0. A rollback to the record undoes its carrier."""
 
     def newest(label: str) -> int:
-        return next((version["version"] for version in _versions(hawser, name, limit=1, label=[f"{label}={id}"])), 0)
+        return next(
+            (
+                version["version"]
+                for version in _versions(hawser, name, limit=1, label=[f"{label}={id}"])
+            ),
+            0,
+        )
 
     carrier = newest(CARRIES)
     return carrier if carrier and carrier > newest(ID) else 0
@@ -620,7 +735,9 @@ def _current_versions(hawser: Client, name: str) -> Iterator[dict[str, Any]]:
             yield version
 
 
-def _versions(hawser: Client, name: str, limit: int | None = None, **query: Any) -> Iterator[dict[str, Any]]:
+def _versions(
+    hawser: Client, name: str, limit: int | None = None, **query: Any
+) -> Iterator[dict[str, Any]]:
     """Yield the versions of records, newest first."""
     with contextlib.suppress(NotFound):
         for version in hawser._pages("versions/" + name, "versions", query, limit):

@@ -18,17 +18,23 @@ from .._base.errors import Invalid
 
 Vector = Sequence[float]
 
-_dot: Callable[[Vector, Vector], float] = getattr(math, "sumprod", lambda a, b: sum(map(operator.mul, a, b)))  # Python 3.12
+_dot: Callable[[Vector, Vector], float] = getattr(
+    math, "sumprod", lambda a, b: sum(map(operator.mul, a, b))
+)  # Python 3.12
 
 
 def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
     """Return the texts of an item that are embedded."""
     if op.value is None or op.index is False:
         return []
-    default = config.get("fields") or config.get("text_fields") or ["$"]  # SqliteStore uses the name text_fields
+    default = (
+        config.get("fields") or config.get("text_fields") or ["$"]
+    )  # SqliteStore uses the name text_fields
     paths = default if op.index is None else op.index
     return [
-        text for path in (paths if isinstance(paths, (list, tuple)) else [paths]) for text in get_text_at_path(op.value, str(path))
+        text
+        for path in (paths if isinstance(paths, (list, tuple)) else [paths])
+        for text in get_text_at_path(op.value, str(path))
     ]
 
 
@@ -36,7 +42,9 @@ def unit(vector: Vector) -> list[float]:
     """Normalize a vector to length 1. A zero vector stays zero."""
     length = math.hypot(*vector)
     if len(vector) == 0 or not math.isfinite(length):
-        raise Invalid("the embedding is empty or contains NaN or infinity: check the function in index['embed']")
+        raise Invalid(
+            "the embedding is empty or contains NaN or infinity: check the function in index['embed']"
+        )
     return [number / (length or 1) for number in vector]
 
 
@@ -48,4 +56,11 @@ def pack(vector: Vector) -> str:
 def score(query: Vector, vectors: Sequence[str]) -> float | None:
     """Return the highest cosine similarity of a unit query with an item's vectors, or None if no vector has its dimensions."""
     form = struct.Struct(f"<{len(query)}f")
-    return max((_dot(query, form.unpack(data)) for data in map(base64.b64decode, vectors) if len(data) == form.size), default=None)
+    return max(
+        (
+            _dot(query, form.unpack(data))
+            for data in map(base64.b64decode, vectors)
+            if len(data) == form.size
+        ),
+        default=None,
+    )

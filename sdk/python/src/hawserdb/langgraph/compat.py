@@ -27,8 +27,12 @@ from .._adapters.release import Release
 from .._client.aio import _call
 
 RELEASE = Release("LangGraph", "langgraph", "1.3.5", oldest="1.2")
-CHECKPOINT = Release("LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1", oldest="4.3")
-POSTGRES = Release("LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0")
+CHECKPOINT = Release(
+    "LangGraph's checkpoint library", "langgraph-checkpoint", "4.4.1", oldest="4.3"
+)
+POSTGRES = Release(
+    "LangGraph's checkpointer for PostgreSQL", "langgraph-checkpoint-postgres", "3.2.0"
+)
 PYDANTIC = Release("Pydantic", "pydantic", "2.14.4", warns=False)
 
 with RELEASE.checked({}):
@@ -66,9 +70,24 @@ PRIVATE_PREFIX = "__pregel_"  # begins all of these keys; LangGraph's debug outp
 ERROR_PREFIX = "__error"  # begins the names of the channels that a failed task writes
 NULL_TASK = "00000000-0000-0000-0000-000000000000"  # the task of the writes of a Command
 
-_KEYS = {"DURABILITY": DURABILITY, "RUNTIME": RUNTIME, "RESUMING": RESUMING, "RESUME_MAP": RESUME_MAP, "REPLAY_STATE": REPLAYS}
+_KEYS = {
+    "DURABILITY": DURABILITY,
+    "RUNTIME": RUNTIME,
+    "RESUMING": RESUMING,
+    "RESUME_MAP": RESUME_MAP,
+    "REPLAY_STATE": REPLAYS,
+}
 _LOOP_FIELDS = (
-    *("checkpoint", "checkpoint_config", "config", "durability", "input", "interrupt_after", "interrupt_before", "manager"),
+    *(
+        "checkpoint",
+        "checkpoint_config",
+        "config",
+        "durability",
+        "input",
+        "interrupt_after",
+        "interrupt_before",
+        "manager",
+    ),
     *("nodes", "specs", "status", "step", "stop", "tasks", "__init__.trigger_to_nodes"),
 )
 _STREAM_LOCALS = ("self", "stream", "interrupt_before", "interrupt_after")
@@ -76,10 +95,20 @@ _READ = {
     "langgraph._internal._constants.ERROR": "=__error__",
     "langgraph._internal._constants.NULL_TASK_ID": "=" + NULL_TASK,
     "langgraph._internal._queue.SyncQueue.__init__._queue": "",
-    **{f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key for name, key in _KEYS.items()},
+    **{
+        f"langgraph._internal._constants.CONFIG_KEY_{name}": "=" + key
+        for name, key in _KEYS.items()
+    },
     **{f"langgraph.pregel._loop.PregelLoop.{name}": "" for name in _LOOP_FIELDS},
-    **{f"langgraph.pregel.main.Pregel.{method}.{name}": "" for method in ("stream", "astream") for name in _STREAM_LOCALS},
-    **{f"langgraph.pregel.main.Pregel.{method}.self": "" for method in ("bulk_update_state", "abulk_update_state")},
+    **{
+        f"langgraph.pregel.main.Pregel.{method}.{name}": ""
+        for method in ("stream", "astream")
+        for name in _STREAM_LOCALS
+    },
+    **{
+        f"langgraph.pregel.main.Pregel.{method}.self": ""
+        for method in ("bulk_update_state", "abulk_update_state")
+    },
 }
 _CHECKPOINT_PARTS = (
     "base.BaseCheckpointSaver.get_delta_channel_history",
@@ -93,16 +122,22 @@ _MODEL_SLOTS = ("__pydantic_extra__", "__pydantic_fields_set__", "__pydantic_pri
 RELEASE.check(PARTS | _READ)
 CHECKPOINT.check({f"langgraph.checkpoint.{path}": "" for path in _CHECKPOINT_PARTS})
 if CHECKPOINT.is_at_least("4.4"):
-    CHECKPOINT.check({f"langgraph.checkpoint.serde.types.{name}": "" for name in _TRANSCRIPT_CLASSES})
+    CHECKPOINT.check(
+        {f"langgraph.checkpoint.serde.types.{name}": "" for name in _TRANSCRIPT_CLASSES}
+    )
 PYDANTIC.check({f"pydantic.BaseModel.{name}": "" for name in _MODEL_SLOTS})
 
 # Transcripts have no public classes. These are None before langgraph-checkpoint 4.4.
 TranscriptWrite: Any = getattr(types, "_TranscriptWrite", None)
 TranscriptRef: Any = getattr(types, "_TranscriptRef", None)
 
-extra_of = operator.attrgetter("__pydantic_extra__")  # the public model_extra would run Python code for each message
+extra_of = operator.attrgetter(
+    "__pydantic_extra__"
+)  # the public model_extra would run Python code for each message
 
-_awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar("hawserdb callers", default=())
+_awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar(
+    "hawserdb callers", default=()
+)
 
 
 @functools.cache
@@ -119,7 +154,14 @@ def _callers() -> tuple[FrameType, ...]:
 
 
 def _find(module: str, *functions: str) -> FrameType | None:
-    return next((f for f in _callers() if f.f_code.co_name in functions and f.f_globals.get("__name__") == module), None)
+    return next(
+        (
+            f
+            for f in _callers()
+            if f.f_code.co_name in functions and f.f_globals.get("__name__") == module
+        ),
+        None,
+    )
 
 
 class Loop:
@@ -145,7 +187,11 @@ class Loop:
     @property
     def tags(self) -> list[str]:
         """The run's tags, without those that the graph adds to every run."""
-        return [tag for tag in self.config.get("tags", ()) if tag not in self._graph_config.get("tags", ())]
+        return [
+            tag
+            for tag in self.config.get("tags", ())
+            if tag not in self._graph_config.get("tags", ())
+        ]
 
     def has_default(self, section: str, key: str) -> bool:
         """Report whether the graph has a value from ``with_config`` for a key of ``configurable`` or ``metadata``."""
@@ -195,7 +241,13 @@ class Loop:
     def breakpoints(self, side: str) -> list[str]:
         """Return the nodes "before" or "after" which the graph stops, or ["*"] for all nodes."""
         names = getattr(self._loop, "interrupt_" + side)
-        return ["*"] if names == "*" else [name for name in self._loop.nodes if name in names] if names else []
+        return (
+            ["*"]
+            if names == "*"
+            else [name for name in self._loop.nodes if name in names]
+            if names
+            else []
+        )
 
     def overrides_breakpoints(self, side: str) -> bool:
         """Report whether the call has replaced the compiled breakpoints of a side."""
@@ -205,7 +257,9 @@ class Loop:
         """Replace the breakpoints of a side."""
         setattr(self._loop, "interrupt_" + side, "*" if "*" in names else names)
 
-    def continue_unapproved(self, checkpoint: Checkpoint, *, last_step: int | None, stops: bool) -> None:
+    def continue_unapproved(
+        self, checkpoint: Checkpoint, *, last_step: int | None, stops: bool
+    ) -> None:
         """Make the graph check its breakpoints at its first checkpoint, as a graph does that has just saved that checkpoint.
 
         ``last_step`` replaces the step at which the graph reaches its recursion limit. ``stops`` means that the checkpoint
@@ -215,7 +269,9 @@ class Loop:
 
         def tick() -> Any:
             del loop.tick
-            loop.checkpoint["versions_seen"][INTERRUPT] = seen  # LangGraph has approved the breakpoints by raising these versions
+            loop.checkpoint["versions_seen"][INTERRUPT] = (
+                seen  # LangGraph has approved the breakpoints by raising these versions
+            )
             loop.stop = loop.stop if last_step is None else last_step
             if stops:
                 loop.status = "interrupt_after"
@@ -241,7 +297,9 @@ class Loop:
         if not frame or frame.f_back:  # only a running generator has a caller
             return None
         line = frame.f_lineno
-        if not linecache.getline(frame.f_code.co_filename, line).lstrip().startswith("yield"):  # it is suspended at an await
+        if (
+            not linecache.getline(frame.f_code.co_filename, line).lstrip().startswith("yield")
+        ):  # it is suspended at an await
             return None
         try:
             first = id(self._queue[0])
@@ -264,7 +322,11 @@ class Progress:
         loop = self.ref()
         names, self._ended_tasks = loop.interrupt_after or (), [*loop.tasks]
         for task in loop.tasks.values():
-            if TAG_HIDDEN not in (task.config or {}).get("tags", ()) if names == "*" else task.name in names:
+            if (
+                TAG_HIDDEN not in (task.config or {}).get("tags", ())
+                if names == "*"
+                else task.name in names
+            ):
                 self.stops_after = loop.step
         type(loop).after_tick(loop)
 
@@ -274,9 +336,15 @@ class Progress:
         The result is false if LangGraph first waits for the task's writes, as it does for delta channels.
         """
         loop = self.ref()
-        if getattr(loop, "durability", "exit") == "exit" or [task] not in ([*getattr(loop, "tasks", ())], self._ended_tasks):
+        if getattr(loop, "durability", "exit") == "exit" or [task] not in (
+            [*getattr(loop, "tasks", ())],
+            self._ended_tasks,
+        ):
             return False
-        return not any(name in WRITES_IDX_MAP or isinstance(loop.specs.get(name), DeltaChannel) for name in channels)
+        return not any(
+            name in WRITES_IDX_MAP or isinstance(loop.specs.get(name), DeltaChannel)
+            for name in channels
+        )
 
     @property
     def last_step(self) -> int:
@@ -286,7 +354,9 @@ class Progress:
 
 def tasks_after(loop: Any, id: str) -> set[str] | None:  # noqa: A002
     """Return the ids of the tasks that follow a checkpoint, or None if LangGraph's loop is not at that checkpoint."""
-    return set(getattr(loop, "tasks", ())) if getattr(loop, "checkpoint", {}).get("id") == id else None
+    return (
+        set(getattr(loop, "tasks", ())) if getattr(loop, "checkpoint", {}).get("id") == id else None
+    )
 
 
 def starting_run() -> Loop | None:
@@ -306,7 +376,11 @@ def updated_channels() -> Mapping[str, object] | None:
 
 def is_walking() -> bool:
     """Report whether LangGraph walks over the parents of a checkpoint to rebuild delta channels."""
-    return bool(_find("langgraph.checkpoint.base", "get_delta_channel_history", "aget_delta_channel_history"))
+    return bool(
+        _find(
+            "langgraph.checkpoint.base", "get_delta_channel_history", "aget_delta_channel_history"
+        )
+    )
 
 
 async def read(function: Callable[..., T], *args: Any) -> T:
@@ -326,7 +400,9 @@ def empty_channel(spec: BaseChannel[Any, Any, Any]) -> BaseChannel[Any, Any, Any
 
 def new_transcript(id: str, entries: Iterable[tuple[int, str, Any]]) -> object:  # noqa: A002
     """Return a whole transcript. Each entry has its position, the id of its message, and its value."""
-    return types._Transcript(id, [types._TranscriptEntry(*entry) for entry in entries], has_later_entries=False)
+    return types._Transcript(
+        id, [types._TranscriptEntry(*entry) for entry in entries], has_later_entries=False
+    )
 
 
 def postgres_cursor(saver: Any) -> contextlib.AbstractContextManager[Any]:
@@ -351,7 +427,9 @@ def is_standard(serde: SerializerProtocol) -> bool:
     return type(serde) is JsonPlusSerializer and not getattr(serde, "_custom_unpack_ext_hook", True)
 
 
-def new_messages(classes: Iterable[type[BaseMessage]], fields: list[dict[str, Any]], extras: list[object]) -> list[Any]:
+def new_messages(
+    classes: Iterable[type[BaseMessage]], fields: list[dict[str, Any]], extras: list[object]
+) -> list[Any]:
     """Create messages as Pydantic's ``model_construct`` does, which is too slow for long lists.
 
     The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so they cause few
@@ -373,4 +451,7 @@ def new_messages(classes: Iterable[type[BaseMessage]], fields: list[dict[str, An
 
 def is_plain_message(message: BaseMessage) -> bool:
     """Report whether :func:`new_messages` restores all state of a message from its fields."""
-    return message.__pydantic_fields_set__ == {*vars(message), *(extra_of(message) or ())} and message.__pydantic_private__ is None
+    return (
+        message.__pydantic_fields_set__ == {*vars(message), *(extra_of(message) or ())}
+        and message.__pydantic_private__ is None
+    )

@@ -34,7 +34,11 @@ def plain_filter(wanted: Any) -> Any:
 def sanitize(value: Any) -> Any:
     """Make a value valid for JSON: NaN and infinity become None, and a lone surrogate becomes U+FFFD."""
     if isinstance(value, str):
-        return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+        return (
+            value
+            if value.isascii()
+            else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+        )
     if isinstance(value, Mapping):
         return {_key(key): sanitize(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
@@ -50,8 +54,14 @@ def _key(key: Any) -> Any:
 def fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
     """Report whether a namespace matches a prefix or suffix condition. ``*`` matches any part."""
     path = sanitize(condition.path)
-    part = namespace[: len(path)] if condition.match_type == "prefix" else namespace[max(len(namespace) - len(path), 0) :]
-    return len(part) == len(path) and all(wanted in ("*", actual) for wanted, actual in zip(path, part, strict=True))
+    part = (
+        namespace[: len(path)]
+        if condition.match_type == "prefix"
+        else namespace[max(len(namespace) - len(path), 0) :]
+    )
+    return len(part) == len(path) and all(
+        wanted in ("*", actual) for wanted, actual in zip(path, part, strict=True)
+    )
 
 
 def _ordered(compare: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
@@ -85,12 +95,20 @@ def matches(value: Any, wanted: Any) -> bool:
     The filter must be a result of :func:`plain_filter`.
     """
     if isinstance(wanted, list):
-        return isinstance(value, list) and len(value) == len(wanted) and all(map(matches, value, wanted))
+        return (
+            isinstance(value, list)
+            and len(value) == len(wanted)
+            and all(map(matches, value, wanted))
+        )
     if not isinstance(wanted, Mapping):
         return bool(value == wanted)
     if not any(key.startswith("$") for key in wanted):
-        return isinstance(value, Mapping) and all(matches(value.get(key), other) for key, other in wanted.items())
+        return isinstance(value, Mapping) and all(
+            matches(value.get(key), other) for key, other in wanted.items()
+        )
     unknown = wanted.keys() - _OPERATORS.keys()
     if unknown:
-        raise ValueError(f"unknown filter operator {min(unknown)}; expected one of {', '.join(_OPERATORS)}")
+        raise ValueError(
+            f"unknown filter operator {min(unknown)}; expected one of {', '.join(_OPERATORS)}"
+        )
     return all(_OPERATORS[key](value, other) for key, other in wanted.items())

@@ -20,10 +20,18 @@ MAX_DIGESTS = 42  # the number that fits into a label
 
 def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]:
     """Return the labels for a checkpoint's metadata. Secret metadata gets no digests, because they allow guessing."""
-    shown = {"step": metadata.get("step"), "source": metadata.get("source"), "run": metadata.get("run_id")}
+    shown = {
+        "step": metadata.get("step"),
+        "source": metadata.get("source"),
+        "run": metadata.get("run_id"),
+    }
     labels = {key: label_of(value) for key, value in shown.items() if value is not None}
     digests = sorted(filter(None, (_digest(key, value) for key, value in metadata.items())))
-    return labels if is_secret or len(digests) > MAX_DIGESTS else {**labels, METADATA: ".".join(digests)}
+    return (
+        labels
+        if is_secret or len(digests) > MAX_DIGESTS
+        else {**labels, METADATA: ".".join(digests)}
+    )
 
 
 def label_of(value: object) -> str:
@@ -44,7 +52,9 @@ class Filter:
     def __init__(self, wanted: Mapping[str, Any] | None) -> None:
         self._wanted = wanted or {}
         # The labels of a copied checkpoint contain the digest of the original's thread_id.
-        self._digests = ["" if key == "thread_id" else _digest(key, value) for key, value in self._wanted.items()]
+        self._digests = [
+            "" if key == "thread_id" else _digest(key, value) for key, value in self._wanted.items()
+        ]
 
     def matches(self, metadata: Mapping[str, Any]) -> bool:
         """Report whether metadata matches."""

@@ -30,7 +30,13 @@ class Place:
 
     def config(self, id: str) -> RunnableConfig:  # noqa: A002
         """Return a config that names a checkpoint of the place."""
-        return {"configurable": {"thread_id": self.thread, "checkpoint_ns": self.ns, "checkpoint_id": id}}
+        return {
+            "configurable": {
+                "thread_id": self.thread,
+                "checkpoint_ns": self.ns,
+                "checkpoint_id": id,
+            }
+        }
 
     def agent(self, hawser: Hawser, prefix: str) -> str:
         """Return the name of the agent that holds the place."""

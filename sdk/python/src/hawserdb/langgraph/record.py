@@ -136,7 +136,13 @@ def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
 
 def channel_offsets(record: Record, state: bytes) -> dict[str, int]:
     """Return for each large channel an offset in the packed state from which its bytes rarely change between checkpoints."""
-    at = state.index(b"\n") + 1 + sum(sum(map(len, value.pieces)) for value in (record.checkpoint, record.metadata) if value)
+    at = (
+        state.index(b"\n")
+        + 1
+        + sum(
+            sum(map(len, value.pieces)) for value in (record.checkpoint, record.metadata) if value
+        )
+    )
     offsets = {}
     for name, (_, value) in sorted(record.channels.items()):
         size = sum(map(len, value.pieces))
@@ -163,7 +169,9 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
     at = state.index(b"\n") + 1
     head = json.loads(state[:at])
     if head["format"] != 1:
-        raise ValueError(f"unsupported checkpoint format {head['format']}: upgrade hawserdb to read it")
+        raise ValueError(
+            f"unsupported checkpoint format {head['format']}: upgrade hawserdb to read it"
+        )
     singles: dict[str, Value] = {}
     channels: dict[str, tuple[ChannelVersion, Value]] = {}
     histories: dict[str, History] = {}
@@ -196,7 +204,9 @@ def unpack(state: bytes, _content_type: str = "", *, with_values: bool = True) -
         head["id"], head["parent"], singles.get("checkpoint"), singles.get("metadata"),
         channels, tuple(writes), histories, head["labels"], singles.get("request"),
     )  # fmt: skip
-    return Unpacked(Place(head["thread"], head["ns"]), record, head["newest"], head["last"], len(state))
+    return Unpacked(
+        Place(head["thread"], head["ns"]), record, head["newest"], head["last"], len(state)
+    )
 
 
 def _write(about: list[Any], value: Value) -> Write:

@@ -58,12 +58,23 @@ class Resumer:
             raise TypeError(f"run must be a function that takes a config, not {type(run).__name__}")
         if loop is None and inspect.iscoroutinefunction(run):
             raise TypeError("run is a coroutine function; use aresume")
-        self._saver, self._graph, self._run, self._concurrency, self._loop = saver, graph, run, concurrency, loop
+        self._saver, self._graph, self._run, self._concurrency, self._loop = (
+            saver,
+            graph,
+            run,
+            concurrency,
+            loop,
+        )
         self._claims = ClaimLoop(Claimer(saver.hawser, saver._prefix, saver._ttl))
         self._topics = [Topic(topic) for topic in topics_of(graph.name)]
         # Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
         self._alone = threading.Lock()
-        self._claiming = in_thread(self._claims.run, self._offer, lambda grant: in_thread(self._take_over, grant), self._give_up)
+        self._claiming = in_thread(
+            self._claims.run,
+            self._offer,
+            lambda grant: in_thread(self._take_over, grant),
+            self._give_up,
+        )
 
     def stop(self, grace: float = GRACE) -> None:
         """Stop claiming threads, and wait for the runs in progress. In an event loop, use :meth:`astop`.
@@ -115,7 +126,11 @@ class Resumer:
         takeover = Takeover(self._saver, grant)
         try:
             with self._alone if takeover.resumes else contextlib.nullcontext():
-                is_stopping = self._claims.is_stopped or self._claims.is_paused or (self._loop and self._loop.is_closed())
+                is_stopping = (
+                    self._claims.is_stopped
+                    or self._claims.is_paused
+                    or (self._loop and self._loop.is_closed())
+                )
                 if not is_stopping and takeover.open():
                     self._resume(takeover)
                     if not takeover.has_begun:
@@ -127,7 +142,12 @@ class Resumer:
                 log.info("stopped resuming %r: %s", grant.own.name, error)
             elif not grant.own.hold._reason:
                 reason = scrub(f"{type(error).__name__}: {error}")
-                log.warning("resuming %r has failed: %s", grant.own.name, reason, exc_info=not isinstance(error, HawserError))
+                log.warning(
+                    "resuming %r has failed: %s",
+                    grant.own.name,
+                    reason,
+                    exc_info=not isinstance(error, HawserError),
+                )
                 postpone(grant.own, RETRY)
         finally:
             if takeover.is_drained:
@@ -137,9 +157,15 @@ class Resumer:
 
     def _resume(self, takeover: Takeover) -> None:
         name = takeover.grant.own.name
-        if unknown := [channel for channel in takeover.channels if channel not in self._graph.channels]:
+        if unknown := [
+            channel for channel in takeover.channels if channel not in self._graph.channels
+        ]:
             if not takeover.grant.failures:
-                log.warning("not resuming %r, because this graph has no channel %r; give each graph a name", name, unknown[0])
+                log.warning(
+                    "not resuming %r, because this graph has no channel %r; give each graph a name",
+                    name,
+                    unknown[0],
+                )
             return
         log.info("resuming %r, whose process has died", name)
         config = takeover.enter()
@@ -148,7 +174,10 @@ class Resumer:
         else:
             self._run(config)
         if not takeover.has_begun and not takeover.grant.failures:
-            log.warning("%r was not resumed, because run returned before it started the graph; call invoke or await ainvoke", name)
+            log.warning(
+                "%r was not resumed, because run returned before it started the graph; call invoke or await ainvoke",
+                name,
+            )
 
     async def _run_async(self, config: RunnableConfig) -> None:
         if inspect.isawaitable(result := self._run(config)):

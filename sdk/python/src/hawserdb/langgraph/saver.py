@@ -75,7 +75,9 @@ if TYPE_CHECKING:
 
 CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
-WAIT = TTL + 1  # seconds that a run waits for another run; the lock of a crashed process expires in that time
+WAIT = (
+    TTL + 1
+)  # seconds that a run waits for another run; the lock of a crashed process expires in that time
 MIN_THREADS = 3  # the max_concurrency that has room for held writes, their checkpoint, and the reader of a stream
 DIGITS = 32  # digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as strings
 SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier releases
@@ -129,10 +131,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self._store_context = store_context
         self._ttl = checked_ttl(ttl)
         self._monitor: RunMonitor | None = None
-        self._logs = LRUCache(lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place("")))
+        self._logs = LRUCache(
+            lambda name: CheckpointLog(self.hawser.agent(name), place_at(prefix, name) or Place(""))
+        )
 
     @classmethod
-    def from_conn_string(cls, conn_string: str, *, pipeline: bool = False, **options: Any) -> Connection[Self]:
+    def from_conn_string(
+        cls, conn_string: str, *, pipeline: bool = False, **options: Any
+    ) -> Connection[Self]:
         """Create a saver as ``PostgresSaver`` and ``AsyncPostgresSaver`` do, for a ``with`` or ``async with`` block.
 
         Args:
@@ -185,12 +191,20 @@ class HawserSaver(BaseCheckpointSaver[str]):
             raise _gone(place, id)
         saved = self._tuple(place, record, follows=not id) if record else None
         if run and not run.stored:
-            run.prepare(record, saved, self.serde, store_context=self._store_context, is_secret=self._is_secret)
+            run.prepare(
+                record,
+                saved,
+                self.serde,
+                store_context=self._store_context,
+                is_secret=self._is_secret,
+            )
         scope = _enter(loop, log, run)
         if run:
             run.begin(record)
         if loop and scope and place.ns:
-            scope.run.check(refresh=True)  # the checkpoint may belong to a process that has taken over
+            scope.run.check(
+                refresh=True
+            )  # the checkpoint may belong to a process that has taken over
         if loop and scope and scope.run.is_resumed and record and saved:
             if place.ns and (end := scope.run.request.replay) and not scope.has_saved(record):
                 return self._memory_before(loop, config, end)
@@ -199,7 +213,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
             return self._placeholder_parent(place, child)
         return saved
 
-    def _memory_before(self, loop: Loop, config: RunnableConfig, end: str) -> CheckpointTuple | None:
+    def _memory_before(
+        self, loop: Loop, config: RunnableConfig, end: str
+    ) -> CheckpointTuple | None:
         """Start a subgraph from its last checkpoint before ``end``, as LangGraph does in a run from an old checkpoint."""
         loop.take_input()
         loop.configure(FOLLOWS, False)
@@ -224,7 +240,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         log = self._log(place)
         run = Run(log, self._prefix, self._monitor, loop, current_takeover(log))
         if self._stream:
-            run.stream = GraphStream(run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES)))
+            run.stream = GraphStream(
+                run, log, loop, Reconciler(self, log, loop.channels.get(MESSAGES))
+            )
         if self._writers == "one" and (log.is_taken_over or not isinstance(log.agent, Owned)):
             run.lock = Hold(self.hawser, "locks", f"{log.agent.name}/run", TTL, {"capacity": 1})
         return run
@@ -235,17 +253,35 @@ class HawserSaver(BaseCheckpointSaver[str]):
         LangGraph's Agent Server walks over the parents of a checkpoint instead of calling
         get_delta_channel_history.
         """
-        checkpoint = {**self._load(child.checkpoint), "id": child.parent, "channel_versions": {}, "versions_seen": {}}
-        checkpoint["channel_values"] = {name: self._load(past.seed) for name, past in child.histories.items() if past.seed}
-        writes = self._pending([write for past in child.histories.values() for write in past.writes])
-        return CheckpointTuple(place.config(child.parent), cast("Checkpoint", checkpoint), {}, None, writes)
+        checkpoint = {
+            **self._load(child.checkpoint),
+            "id": child.parent,
+            "channel_versions": {},
+            "versions_seen": {},
+        }
+        checkpoint["channel_values"] = {
+            name: self._load(past.seed) for name, past in child.histories.items() if past.seed
+        }
+        writes = self._pending(
+            [write for past in child.histories.values() for write in past.writes]
+        )
+        return CheckpointTuple(
+            place.config(child.parent), cast("Checkpoint", checkpoint), {}, None, writes
+        )
 
     def _checkpoint(self, record: Record) -> Checkpoint:
         """Return a checkpoint with the values of its channels."""
         checkpoint = self._load(record.checkpoint)
-        checkpoint["channel_values"] = {name: self._load(value) for name, (_, value) in record.channels.items()}
-        for versions in (checkpoint["channel_versions"], *checkpoint.get("versions_seen", {}).values()):
-            versions.update({name: _pad_version(version, record) for name, version in versions.items()})
+        checkpoint["channel_values"] = {
+            name: self._load(value) for name, (_, value) in record.channels.items()
+        }
+        for versions in (
+            checkpoint["channel_versions"],
+            *checkpoint.get("versions_seen", {}).values(),
+        ):
+            versions.update(
+                {name: _pad_version(version, record) for name, version in versions.items()}
+            )
         return checkpoint  # type: ignore[no-any-return]
 
     def _tuple_fields(self, place: Place, record: Record) -> dict[str, Any]:
@@ -265,7 +301,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return ref_to(value) if value.kind == TRANSCRIPT else load(self.serde, value)
 
     def put(
-        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
     ) -> RunnableConfig:
         """Save a checkpoint that follows the one in the config, and return a config that names it."""
         if metadata.get("source") == "loop" and (scope := scope_of(config)):
@@ -276,26 +316,45 @@ class HawserSaver(BaseCheckpointSaver[str]):
             reconcile()
         return new_config
 
-    def _reconciliation(self, log: CheckpointLog, config: RunnableConfig, id: str) -> Callable[[], None] | None:  # noqa: A002
+    def _reconciliation(
+        self, log: CheckpointLog, config: RunnableConfig, id: str  # noqa: A002
+    ) -> Callable[[], None] | None:  # noqa: A002, RUF100
         """Return the function that reconciles the thread's stream with a saved checkpoint, if the stream needs that."""
         if not self._stream or log.root:
             return None
         if (channels := updated_channels()) is not None:
-            return functools.partial(Reconciler(self, log, channels.get(MESSAGES)).update, get_checkpoint_id(config) or "")
+            return functools.partial(
+                Reconciler(self, log, channels.get(MESSAGES)).update,
+                get_checkpoint_id(config) or "",
+            )
         scope = _scope(config, log)
-        return functools.partial(scope.run.stream.on_saved, id) if scope and scope.run.stream else None
+        return (
+            functools.partial(scope.run.stream.on_saved, id) if scope and scope.run.stream else None
+        )
 
     def _enqueue_put(
-        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
     ) -> tuple[CheckpointLog, Change, RunnableConfig]:
         place = place_of(config)
         log, change = self._log(place), self._put(config, checkpoint, metadata, new_versions)
         if not place.ns:
             change.tagging = Tagging.of(config["configurable"].get("thread_tags"))
         # A run writes its input to the channels without waiting for its first checkpoint, unless it has only one thread.
-        if metadata.get("source") == "input" and (log.root or log).status.runs and config.get("max_concurrency") != 1:
+        if (
+            metadata.get("source") == "input"
+            and (log.root or log).status.runs
+            and config.get("max_concurrency") != 1
+        ):
             change.expects_writes = True
-        if metadata.get("source") != "update" and (scope := _scope(config, log)) and scope.place == place:
+        if (
+            metadata.get("source") != "update"
+            and (scope := _scope(config, log))
+            and scope.place == place
+        ):
             scope.newest, change.held, scope.held = checkpoint["id"], scope.held, None
         log.enqueue(change)
         return log, change, place.config(checkpoint["id"])
@@ -312,12 +371,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return the change that saves a checkpoint. ``is_moved`` skips the check of the parent for a copied checkpoint."""
         place, where = place_of(config), config["configurable"]
         parent = get_checkpoint_id(config) or ""
-        follows = where.get(FOLLOWS, True) and not where.get(REPLAYS) and metadata.get("source") != "fork"
+        follows = (
+            where.get(FOLLOWS, True) and not where.get(REPLAYS) and metadata.get("source") != "fork"
+        )
         fresh: dict[str, Value] = {}
         rest = {key: value for key, value in checkpoint.items() if key != "channel_values"}
         about = get_checkpoint_metadata(config, metadata)
         labels = labels_of(about, is_secret=self._is_secret)
-        scope = None if is_moved or metadata.get("source") == "update" else _scope(config, self._log(place))
+        scope = (
+            None
+            if is_moved or metadata.get("source") == "update"
+            else _scope(config, self._log(place))
+        )
         run = scope.run if scope else None
         if scope and scope.place == place:
             labels |= scope.labels(metadata)
@@ -332,12 +397,23 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 self._admit(log, run, parent, checkpoint["id"], follows=follows)
             before = log.find(parent)
             is_new = not is_moved and not (record and record.checkpoint)
-            if is_new and parent and not before and log.newest and not _is_self_contained(checkpoint, metadata, new_versions):
+            if (
+                is_new
+                and parent
+                and not before
+                and log.newest
+                and not _is_self_contained(checkpoint, metadata, new_versions)
+            ):
                 raise _gone(place, parent)
             channels: dict[str, tuple[ChannelVersion, Value]] = {}
             for name, version in checkpoint["channel_versions"].items():
                 old = before.channels.get(name) if before else None
-                if name not in new_versions and before and old and _pad_version(old[0], before) == version:
+                if (
+                    name not in new_versions
+                    and before
+                    and old
+                    and _pad_version(old[0], before) == version
+                ):
                     channels[name] = version, old[1]
                 elif name in checkpoint["channel_values"]:
                     value = checkpoint["channel_values"][name]
@@ -346,8 +422,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     elif name not in fresh:
                         fresh[name] = dump(self.serde, value, old[1] if old else None)
                     channels[name] = version, fresh[name]
-            if place.ns and not run and before and REQUEST in before.labels:  # a correction does not approve a breakpoint
-                labels.update({key: before.labels[key] for key in (REQUEST, BREAKPOINT) if key in before.labels})
+            if (
+                place.ns and not run and before and REQUEST in before.labels
+            ):  # a correction does not approve a breakpoint
+                labels.update(
+                    {
+                        key: before.labels[key]
+                        for key in (REQUEST, BREAKPOINT)
+                        if key in before.labels
+                    }
+                )
             log.status.on_change(run)
             active = log.status.active() if checkpoint["id"] >= log.newest else None
             if active and not active.has_work(checkpoint):
@@ -364,13 +448,22 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 channels,
                 record.writes if record else (),
                 _histories(before, channels, metadata),
-                {**labels, **{key: record.labels[key] for key in (ASKS,) if record and key in record.labels}},
+                {
+                    **labels,
+                    **{
+                        key: record.labels[key]
+                        for key in (ASKS,)
+                        if record and key in record.labels
+                    },
+                },
                 run.stored if run and not place.ns else None,
             )
 
         return Change(checkpoint["id"], apply)
 
-    def _admit(self, log: CheckpointLog, run: Run | None, parent: str, id: str, *, follows: bool) -> None:  # noqa: A002
+    def _admit(
+        self, log: CheckpointLog, run: Run | None, parent: str, id: str, *, follows: bool  # noqa: A002
+    ) -> None:  # noqa: A002, RUF100
         """Raise ConcurrentRun if a checkpoint would erase the work of a writer that has priority, or would itself be lost."""
         has_advanced = follows and log.newest not in (parent, id)
         if run:
@@ -380,19 +473,33 @@ class HawserSaver(BaseCheckpointSaver[str]):
             if has_advanced and run.is_resumed:
                 run.give_way()
         # The thread continues from the greatest id, and a resumed run may have saved a greater one before it could yield.
-        is_hidden = id < log.newest != parent and (newest := log.find(log.newest)) and RESUMED in newest.labels
+        is_hidden = (
+            id < log.newest != parent
+            and (newest := log.find(log.newest))
+            and RESUMED in newest.labels
+        )
         if is_hidden or (has_advanced and self._writers == "one"):
             raise ConcurrentRun(
                 f"thread {log.place.thread!r} has advanced from checkpoint {parent or 'none'} to {log.newest or 'none'}"
             )
 
-    def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = "") -> None:
+    def put_writes(
+        self,
+        config: RunnableConfig,
+        writes: Sequence[tuple[str, Any]],
+        task_id: str,
+        task_path: str = "",
+    ) -> None:
         """Save a task's writes for the checkpoint in the config."""
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
         log.wait(change)
 
     def _enqueue_writes(
-        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str
+        self,
+        config: RunnableConfig,
+        writes: Sequence[tuple[str, Any]],
+        task_id: str,
+        task_path: str,
     ) -> tuple[CheckpointLog, Change]:
         id = config["configurable"]["checkpoint_id"]  # noqa: A001
         place = place_of(config)
@@ -403,7 +510,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
         def serialize() -> Sequence[Write]:
             dumped[:] = dumped or [
-                Write(task_id, WRITES_IDX_MAP.get(channel, index), channel, task_path, dump(self.serde, value))
+                Write(
+                    task_id,
+                    WRITES_IDX_MAP.get(channel, index),
+                    channel,
+                    task_path,
+                    dump(self.serde, value),
+                )
                 for index, (channel, value) in enumerate(writes)
             ]
             return dumped
@@ -416,20 +529,31 @@ class HawserSaver(BaseCheckpointSaver[str]):
             before = record or _early_record(id, log.find(log.newest))
             after = before.add(serialize())
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
-                if not (run and run.has_asked(id)) or INTERRUPT in dict(writes):  # a sibling's answer closes no new question
-                    after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
+                if not (run and run.has_asked(id)) or INTERRUPT in dict(
+                    writes
+                ):  # a sibling's answer closes no new question
+                    after = replace(
+                        after, labels=with_question(after.labels, writes, is_secret=self._is_secret)
+                    )
                 log.status.on_change(run)
                 if run and run.continues(id, task_id):
                     after = replace(after, request=run.stored)
                 if scope and id >= log.newest and log.status.active():
                     tasks = tasks_after(scope.progress.ref(), id)
-                    if scope.run.is_waiting(after, task_id, [channel for channel, _ in writes], tasks):
+                    if scope.run.is_waiting(
+                        after, task_id, [channel for channel, _ in writes], tasks
+                    ):
                         log.status.stop(id, {STATUS: WAITING})
             return record if after == before else after
 
         change = Change(id, apply, may_be_early=True)
         has_threads = (config.get("max_concurrency") or MIN_THREADS) >= MIN_THREADS
-        if scope and scope.newest == id and has_threads and scope.progress.ends_step(task_id, (name for name, _ in writes)):
+        if (
+            scope
+            and scope.newest == id
+            and has_threads
+            and scope.progress.ends_step(task_id, (name for name, _ in writes))
+        ):
             log.hold(change)
             scope.held = HeldWrites(change, serialize)
         else:
@@ -454,20 +578,33 @@ class HawserSaver(BaseCheckpointSaver[str]):
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
         wanted = Filter(filter)
-        if config and end and (loop := starting_run()):  # a subgraph starts in a run from an old checkpoint
+        if (
+            config and end and (loop := starting_run())
+        ):  # a subgraph starts in a run from an old checkpoint
             _enter(loop, self._log(place_of(config)), None)
         where = (config or {}).get("configurable", {})
         given = Place(thread_of(where.get("thread_id")), where.get("checkpoint_ns") or "")
         places = self._places(self._names(config))
-        records = heapq.merge(*(newest_first(self.hawser, name, id) for name in places), reverse=True)
-        candidates = (entry for entry in records if (not end or entry.id < end) and wanted.check_labels(entry.labels) is not False)
+        records = heapq.merge(
+            *(newest_first(self.hawser, name, id) for name in places), reverse=True
+        )
+        candidates = (
+            entry
+            for entry in records
+            if (not end or entry.id < end) and wanted.check_labels(entry.labels) is not False
+        )
         left = limit
-        while (left is None or left > 0) and (batch := list(itertools.islice(candidates, min(left or BATCH, BATCH)))):
+        while (left is None or left > 0) and (
+            batch := list(itertools.islice(candidates, min(left or BATCH, BATCH)))
+        ):
             for name, state, carrier in self._states(batch):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
                     continue
-                about = self._tuple_fields(places[name].resolve(given).resolve(stored.place), _complete(stored.record, carrier))
+                about = self._tuple_fields(
+                    places[name].resolve(given).resolve(stored.place),
+                    _complete(stored.record, carrier),
+                )
                 if not wanted.matches(about["metadata"]):
                     continue
                 yield Listed.of(functools.partial(self._unpack, state), **about)
@@ -507,12 +644,27 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes, bytes | None]]:
         """Return the agent's name, the state, and the carrier's state for each version that exists."""
-        versions = {(entry.agent, version) for entry in wanted for version in (entry.version, entry.carrier) if version}
+        versions = {
+            (entry.agent, version)
+            for entry in wanted
+            for version in (entry.version, entry.carrier)
+            if version
+        }
         wait = time_for(max((entry.size for entry in wanted), default=0))
         # Request the versions in ascending order, so that the node can send each as a delta against the previous one.
-        states = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
+        states = {
+            (name, version): state
+            for name, version, state in load_all(self.hawser, sorted(versions), wait)
+        }
         found = (entry for entry in wanted if (entry.agent, entry.version) in states)
-        return [(entry.agent, states[entry.agent, entry.version], states.get((entry.agent, entry.carrier))) for entry in found]
+        return [
+            (
+                entry.agent,
+                states[entry.agent, entry.version],
+                states.get((entry.agent, entry.carrier)),
+            )
+            for entry in found
+        ]
 
     def _places(self, names: Iterable[str]) -> dict[str, Place]:
         """Return the places of agents by name, without the agents that no thread id maps to."""
@@ -532,7 +684,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Yield the agents of a thread and of its subgraphs. An empty id has none."""
         if thread := thread_of(thread_id):
             place = Place(thread)
-            for name in dict.fromkeys([place.agent(self.hawser, self._prefix), place.path(self._prefix)]):
+            for name in dict.fromkeys(
+                [place.agent(self.hawser, self._prefix), place.path(self._prefix)]
+            ):
                 yield from (agent.name for agent in self.hawser.agents(name) if agent.version)
 
     def agent(self, thread_id: object) -> Agent:
@@ -543,7 +697,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         Raises:
             Invalid: The id is empty.
         """
-        return self.hawser.agent(place_of({"configurable": {"thread_id": thread_id}}).agent(self.hawser, self._prefix))
+        return self.hawser.agent(
+            place_of({"configurable": {"thread_id": thread_id}}).agent(self.hawser, self._prefix)
+        )
 
     def own(self, thread_id: str, *, ttl: float = TTL, timeout: float | None = None) -> Ownership:
         """Own a thread during a block. Other workers wait until the block ends.
@@ -559,7 +715,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         further writes of this process are rejected. From then on the thread and its subgraphs accept writes from
         owners only. ``timeout`` limits the wait, which then raises :class:`Busy`.
         """
-        return Ownership(self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
+        return Ownership(
+            self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout
+        )
 
     def unfinished(self, graph: Any = None) -> Iterator[RunnableConfig]:
         """Yield the threads whose process died during a run, and end when none is left.
@@ -592,7 +750,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
             await _call(found.close)
 
     def resume(
-        self, graph: Any, *, run: Callable[[RunnableConfig], object] | None = None, concurrency: int = CONCURRENCY
+        self,
+        graph: Any,
+        *,
+        run: Callable[[RunnableConfig], object] | None = None,
+        concurrency: int = CONCURRENCY,
     ) -> Resumer:
         """Resume a graph's threads in the background whenever their process dies. Exactly one process resumes each thread.
 
@@ -612,10 +774,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
         Raises:
             Invalid: The graph has another checkpointer, or ``concurrency`` is below 1.
         """
-        return Resumer(self, graph, run or (lambda config: graph.invoke(None, config)), concurrency, None)
+        return Resumer(
+            self, graph, run or (lambda config: graph.invoke(None, config)), concurrency, None
+        )
 
     def aresume(
-        self, graph: Any, *, run: Callable[[RunnableConfig], object] | None = None, concurrency: int = CONCURRENCY
+        self,
+        graph: Any,
+        *,
+        run: Callable[[RunnableConfig], object] | None = None,
+        concurrency: int = CONCURRENCY,
     ) -> Resumer:
         """Async version of :meth:`resume`, which calls ``graph.ainvoke`` or ``run`` in the caller's event loop."""
         run = run or (lambda config: graph.ainvoke(None, config))
@@ -631,12 +799,21 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 graph.invoke(None, config)
         """
         with self.hawser.watch(self._prefix, kinds=["VERSION_SAVED"]) as events:
-            names = (agent.name for agent in self.hawser.agents(self._prefix) if agent.version and ANSWERED in agent.version.labels)
+            names = (
+                agent.name
+                for agent in self.hawser.agents(self._prefix)
+                if agent.version and ANSWERED in agent.version.labels
+            )
             saved = (event.name for event in events if event.instance != self.hawser.instance)
             for name in itertools.chain(names, saved):
                 with contextlib.suppress(NotFound):
                     version = self.hawser.agent(name).show().version
-                    if not version or ANSWERED not in version.labels or not (place := place_at(self._prefix, name)) or place.ns:
+                    if (
+                        not version
+                        or ANSWERED not in version.labels
+                        or not (place := place_at(self._prefix, name))
+                        or place.ns
+                    ):
                         continue
                     log = CheckpointLog(self.hawser.agent(name), place)
                     if not (record := log.read(None)):
@@ -662,7 +839,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
         """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
-        if strategy not in ("keep_latest", "delete", "delete_all"):  # LangGraph's Agent Server passes "delete_all"
+        if strategy not in (
+            "keep_latest",
+            "delete",
+            "delete_all",
+        ):  # LangGraph's Agent Server passes "delete_all"
             raise Invalid(f'strategy must be "keep_latest" or "delete", not {strategy!r}')
         for thread_id in many(thread_ids, "thread_ids"):
             if strategy != "keep_latest":
@@ -680,9 +861,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
             for i in range(0, len(versions), BATCH):
                 for _, state, _ in self._states(versions[i : i + BATCH]):
                     stored = unpack(state)
-                    self._log(Place(target, place.resolve(stored.place).ns)).copy(stored.record, tags)
+                    self._log(Place(target, place.resolve(stored.place).ns)).copy(
+                        stored.record, tags
+                    )
 
-    def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
+    def get_delta_channel_history(
+        self, *, config: RunnableConfig, channels: Sequence[str]
+    ) -> Mapping[str, DeltaChannelHistory]:
         """Return the history of delta channels: the last full value of each, and the writes since."""
         record = self._log(place_of(config)).read(get_checkpoint_id(config))
         known = record.histories if record else {}
@@ -691,7 +876,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         for name, history in known.items():
             if name in channels:
                 seed = {"seed": self._load(history.seed)} if history.seed else {}
-                histories[name] = cast("DeltaChannelHistory", {"writes": self._pending(history.writes), **seed})
+                histories[name] = cast(
+                    "DeltaChannelHistory", {"writes": self._pending(history.writes), **seed}
+                )
         return histories
 
     def get_transcript(self, *, config: RunnableConfig, ref: Any) -> Any:
@@ -707,12 +894,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Async version of :meth:`get_tuple`."""
         run = self._run_of(starting_run(), place_of(config))
-        if run and run.lock and not run.lock.fence:  # wait on a dedicated thread, because the active run needs the pool
+        if (
+            run and run.lock and not run.lock.fence
+        ):  # wait on a dedicated thread, because the active run needs the pool
             await _wait(functools.partial(run.acquire_lock, WAIT), run.lock.release, leave=True)
         return await read(self.get_tuple, config)
 
     async def aput(
-        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
     ) -> RunnableConfig:
         """Async version of :meth:`put`."""
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
@@ -722,7 +915,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return new_config
 
     async def aput_writes(
-        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+        self,
+        config: RunnableConfig,
+        writes: Sequence[tuple[str, Any]],
+        task_id: str,
+        task_path: str = "",
     ) -> None:
         """Async version of :meth:`put_writes`."""
         log, change = self._enqueue_writes(config, writes, task_id, task_path)
@@ -737,7 +934,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         limit: int | None = None,
     ) -> AsyncIterator[CheckpointTuple]:
         """Async version of :meth:`list`. It decodes each checkpoint on another thread, to avoid blocking the event loop."""
-        found = map(CheckpointTuple._make, self.list(config, filter=filter, before=before, limit=limit))
+        found = map(
+            CheckpointTuple._make, self.list(config, filter=filter, before=before, limit=limit)
+        )
         while (item := await read(next, found, None)) is not None:
             yield item
 
@@ -761,7 +960,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]:
         """Async version of :meth:`get_delta_channel_history`."""
-        return await _call(functools.partial(self.get_delta_channel_history, config=config, channels=channels))
+        return await _call(
+            functools.partial(self.get_delta_channel_history, config=config, channels=channels)
+        )
 
     def get_next_version(self, current: ChannelVersion | None, channel: None) -> Any:
         """Return a version for a new value of a channel, which no other branch of the thread uses.
@@ -826,7 +1027,11 @@ async def _await_saved(log: CheckpointLog, change: Change) -> None:
 
 def _complete(record: Record, carrier: bytes | None) -> Record:
     """Return a record with the writes that the state of its child carries."""
-    return record.add(unpack(carrier, with_values=False).record.carried) if carrier and not record.writes else record
+    return (
+        record.add(unpack(carrier, with_values=False).record.carried)
+        if carrier and not record.writes
+        else record
+    )
 
 
 def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
@@ -834,7 +1039,11 @@ def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
 
     It contains the values of the newest checkpoint, so that the deltas to the previous and next states are small.
     """
-    return replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={}) if newest else Record(id)
+    return (
+        replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={})
+        if newest
+        else Record(id)
+    )
 
 
 def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
@@ -854,18 +1063,28 @@ def _reject_purged(log: CheckpointLog, run: Run | None, parent: str, id: str) ->
 
 def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
     subgraph = f", subgraph {place.ns!r}," if place.ns else ""
-    return CheckpointGone(f"thread {place.thread!r}{subgraph} has no checkpoint {id} to continue from")
+    return CheckpointGone(
+        f"thread {place.thread!r}{subgraph} has no checkpoint {id} to continue from"
+    )
 
 
-def _is_self_contained(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions) -> bool:
+def _is_self_contained(
+    checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+) -> bool:
     """Report whether a checkpoint is complete without its parent: its run has read the parent, and it has all values."""
     versions = checkpoint["channel_versions"]
-    deltas = (name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions)
-    return any(name not in new_versions for name in versions) and all(name in checkpoint["channel_values"] for name in deltas)
+    deltas = (
+        name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions
+    )
+    return any(name not in new_versions for name in versions) and all(
+        name in checkpoint["channel_values"] for name in deltas
+    )
 
 
 def _histories(
-    before: Record | None, channels: Mapping[str, tuple[ChannelVersion, Value]], metadata: CheckpointMetadata
+    before: Record | None,
+    channels: Mapping[str, tuple[ChannelVersion, Value]],
+    metadata: CheckpointMetadata,
 ) -> dict[str, History]:
     """Return the histories of the delta channels that have no value in a checkpoint."""
     histories: dict[str, History] = {}

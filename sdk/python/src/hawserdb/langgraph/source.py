@@ -65,7 +65,9 @@ class Source:
             self._mark, self._writes, self._value = "?", "writes", "value"
             self._row, self._hash = "checkpoint, metadata", "value"
         else:
-            raise Invalid(f"the source must be a PostgresSaver or a SqliteSaver, not {type(saver).__name__}")
+            raise Invalid(
+                f"the source must be a PostgresSaver or a SqliteSaver, not {type(saver).__name__}"
+            )
         self.saver = saver
 
     def _rows(self, query: str, *values: Any) -> Iterator[tuple[Any, ...]]:
@@ -79,7 +81,9 @@ class Source:
 
     def count(self, threads: Collection[str] | None = None) -> int:
         """Return the number of checkpoints in the given threads, or in all threads."""
-        [[number]] = self._rows(f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads or ())  # noqa: S608
+        [[number]] = self._rows(
+            f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads or ()  # noqa: S608
+        )  # noqa: RUF100, S608
         return int(number)
 
     def places(self, threads: Collection[str] | None = None) -> Iterator[Place]:
@@ -124,9 +128,15 @@ class Source:
             f"SELECT task_id, idx, channel, task_path, type, {self._value} FROM {self._writes} "  # noqa: S608
             "WHERE thread_id = ? AND checkpoint_ns = ? AND checkpoint_id = ?"
         )
-        rows, load = list(self._rows(query, place.thread, place.ns, id)), self.saver.serde.loads_typed
+        rows, load = (
+            list(self._rows(query, place.thread, place.ns, id)),
+            self.saver.serde.loads_typed,
+        )
         with _reading(place, id):
-            return [((task, index, channel, path), load((kind, value))) for task, index, channel, path, kind, value in rows]
+            return [
+                ((task, index, channel, path), load((kind, value)))
+                for task, index, channel, path, kind, value in rows
+            ]
 
 
 @contextlib.contextmanager
@@ -135,11 +145,15 @@ def _reading(place: Place, id: str) -> Iterator[None]:  # noqa: A002
     try:
         yield
     except (NotImplementedError, ValueError) as error:
-        raise Unreadable(f"checkpoint {id} of thread {place.thread!r} has values that cannot be read ({error})") from error
+        raise Unreadable(
+            f"checkpoint {id} of thread {place.thread!r} has values that cannot be read ({error})"
+        ) from error
 
 
 def _among(threads: Collection[str] | None) -> str:
-    return "1 = 1" if threads is None else f"thread_id IN ({', '.join('?' * len(threads)) or 'NULL'})"
+    return (
+        "1 = 1" if threads is None else f"thread_id IN ({', '.join('?' * len(threads)) or 'NULL'})"
+    )
 
 
 def _digest(value: str | bytes | None) -> bytes:
@@ -158,7 +172,11 @@ def verbatim(source: S, target: T) -> tuple[S, T]:
     as_bytes = raw_serializer()
     for saver in (source, target):
         serde = saver.serde
-        saver.serde = EncryptedSerializer(serde.cipher, as_bytes) if isinstance(serde, EncryptedSerializer) else as_bytes
+        saver.serde = (
+            EncryptedSerializer(serde.cipher, as_bytes)
+            if isinstance(serde, EncryptedSerializer)
+            else as_bytes
+        )
     return source, target
 
 

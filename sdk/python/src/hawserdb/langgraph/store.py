@@ -44,7 +44,15 @@ from .._client.aio import _call
 from .._client.client import Hawser, client_of
 from .._store.several import load_all
 from ._connection import Connection, Ready, connect
-from ._namespace import EXPIRES, NamespaceItems, Stored, host_time, is_expired, is_stale, may_have_expired
+from ._namespace import (
+    EXPIRES,
+    NamespaceItems,
+    Stored,
+    host_time,
+    is_expired,
+    is_stale,
+    may_have_expired,
+)
 from ._recovery import is_expiry_paused
 from ._vectors import Vector, pack, score, texts_of, unit
 from .items import fits, matches, plain, plain_filter, sanitize
@@ -52,7 +60,10 @@ from .items import fits, matches, plain, plain_filter, sanitize
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-BATCH, SMALL = 100, 64 << 10  # namespaces of up to SMALL bytes are read in batches; larger ones are cached
+BATCH, SMALL = (
+    100,
+    64 << 10,
+)  # namespaces of up to SMALL bytes are read in batches; larger ones are cached
 MAX_NAME, MAX_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
 HASHED = "%-"  # prefix of the last segment of a name that cannot encode its namespace; segment_of never returns it
 PATH = "namespace"  # the labels that store such a namespace
@@ -97,7 +108,9 @@ class HawserStore(BaseStore):
         self._prefix = prefix
         self._omits = (ttl or {}).get("omit_expired", True)
         clock = self._clock = self._new_clock()
-        self._namespace_cache = LRUCache(lambda name: NamespaceItems(self.hawser.agent(name), clock))
+        self._namespace_cache = LRUCache(
+            lambda name: NamespaceItems(self.hawser.agent(name), clock)
+        )
         self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
     @classmethod
@@ -145,7 +158,10 @@ class HawserStore(BaseStore):
     def _name(self, namespace: tuple[str, ...]) -> str:
         """Return the name of a namespace's agent. It ends in a hash if it would be too long."""
         name = "/".join([self._prefix, *_segments(namespace)])
-        if len(name.encode()) <= MAX_NAME and len((name := savable(self.hawser, name)).encode()) <= MAX_NAME:
+        if (
+            len(name.encode()) <= MAX_NAME
+            and len((name := savable(self.hawser, name)).encode()) <= MAX_NAME
+        ):
             return name
         return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
 
@@ -161,8 +177,12 @@ class HawserStore(BaseStore):
     def _labels(self, name: str, namespace: tuple[str, ...]) -> dict[str, str]:
         """Return the labels that store a namespace whose name contains a hash."""
         labels: dict[str, str] = {}
-        if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
-            raise InvalidNamespaceError("the namespace exceeds 4,096 bytes when percent-encoded: shorten it")
+        if f"/{HASHED}" in name[len(self._prefix) :] and not (
+            labels := labels_of(PATH, _path(namespace))
+        ):
+            raise InvalidNamespaceError(
+                "the namespace exceeds 4,096 bytes when percent-encoded: shorten it"
+            )
         return labels
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
@@ -172,7 +192,11 @@ class HawserStore(BaseStore):
             return self._batch(ops, {}, {})
         texts, queries = self._to_embed(ops)
         vectors = self.embeddings.embed_documents(texts) if texts else []
-        return self._batch(ops, _by_text(texts, vectors), {query: self.embeddings.embed_query(query) for query in queries})
+        return self._batch(
+            ops,
+            _by_text(texts, vectors),
+            {query: self.embeddings.embed_query(query) for query in queries},
+        )
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Async version of :meth:`batch`."""
@@ -186,15 +210,25 @@ class HawserStore(BaseStore):
 
     def _to_embed(self, ops: Sequence[Op]) -> tuple[list[str], set[str]]:
         """Return the texts of new items, and the queries."""
-        texts = dict.fromkeys(text for op in ops if isinstance(op, PutOp) for text in self._texts(op))
+        texts = dict.fromkeys(
+            text for op in ops if isinstance(op, PutOp) for text in self._texts(op)
+        )
         return list(texts), {op.query for op in ops if isinstance(op, SearchOp) and op.query}
 
     def _texts(self, op: PutOp) -> list[str]:
-        return texts_of(op._replace(value=plain(op.value)), self.index_config) if self.index_config else []
+        return (
+            texts_of(op._replace(value=plain(op.value)), self.index_config)
+            if self.index_config
+            else []
+        )
 
-    def _batch(self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]) -> list[Result]:
+    def _batch(
+        self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]
+    ) -> list[Result]:
         results: list[Result] = []
-        puts: dict[str, tuple[dict[str, Stored | None], dict[str, str]]] = {}  # by name; an invalid item fails before any write
+        puts: dict[
+            str, tuple[dict[str, Stored | None], dict[str, str]]
+        ] = {}  # by name; an invalid item fails before any write
         for op in ops:
             if isinstance(op, GetOp):
                 results.append(self._get(op))
@@ -204,7 +238,9 @@ class HawserStore(BaseStore):
                 results.append(self._list(op))
             elif isinstance(op, PutOp):
                 name = self._name(op.namespace)
-                puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][sanitize(str(op.key))] = self._stored(op, vectors)
+                puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][
+                    sanitize(str(op.key))
+                ] = self._stored(op, vectors)
                 results.append(None)
             else:
                 raise TypeError(f"unsupported store operation {type(op).__name__}")
@@ -227,14 +263,20 @@ class HawserStore(BaseStore):
             item["vectors"] = [pack(vectors[text]) for text in dict.fromkeys(texts)]
         if op.ttl is not None:
             if not (isinstance(op.ttl, (int, float)) and 0 <= 60 * op.ttl < math.inf):
-                raise Invalid(f"ttl must be a non-negative number of minutes or None, not {op.ttl!r}")
+                raise Invalid(
+                    f"ttl must be a non-negative number of minutes or None, not {op.ttl!r}"
+                )
             item["ttl"] = op.ttl
         return item
 
     def _get(self, op: GetOp) -> Item | None:
         name, key = self._name(op.namespace), sanitize(str(op.key))
         item = self._namespace_cache[name].read().get(key)
-        if not item or (self._omits and is_expired(item, self._clock()) and not is_expiry_paused(self.hawser, name)):
+        if not item or (
+            self._omits
+            and is_expired(item, self._clock())
+            and not is_expiry_paused(self.hawser, name)
+        ):
             return None
         if op.refresh_ttl:
             self._refresh([LocatedItem(name, op.namespace, key, item)])
@@ -244,12 +286,18 @@ class HawserStore(BaseStore):
         """Restart the TTL of items, with one save per namespace."""
         stale = [entry for entry in read if is_stale(entry.item, self._clock())]
         for name, namespace in {entry.name: entry.namespace for entry in stale}.items():
-            self._namespace_cache[name].refresh([entry.key for entry in stale if entry.name == name], self._labels(name, namespace))
+            self._namespace_cache[name].refresh(
+                [entry.key for entry in stale if entry.name == name], self._labels(name, namespace)
+            )
 
-    def _namespaces(self, prefix: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Version]]:
+    def _namespaces(
+        self, prefix: tuple[str, ...] = ()
+    ) -> Iterator[tuple[tuple[str, ...], Version]]:
         """Yield the namespaces below a prefix that have items, with their newest versions."""
         wanted = tuple(sanitize(prefix))
-        for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
+        for agent in self.hawser.agents(
+            self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)
+        ):
             if agent.version:
                 path = agent.name[len(self._prefix) + 1 :]
                 if f"/{HASHED}" in f"/{path}":
@@ -259,7 +307,9 @@ class HawserStore(BaseStore):
                 if namespace[: len(prefix)] == wanted and self._name(namespace) == agent.name:
                     yield namespace, agent.version
 
-    def _items(self, namespaces: Iterable[tuple[tuple[str, ...], Version]]) -> Iterator[LocatedItem]:
+    def _items(
+        self, namespaces: Iterable[tuple[tuple[str, ...], Version]]
+    ) -> Iterator[LocatedItem]:
         """Yield the items of namespaces that a read may return."""
         candidates = {version.agent: (namespace, version.size) for namespace, version in namespaces}
         small = [(name, 0) for name, (_, size) in candidates.items() if size <= SMALL]
@@ -267,7 +317,11 @@ class HawserStore(BaseStore):
         is_paused = functools.cache(lambda: is_expiry_paused(self.hawser, next(iter(candidates))))
         for name, items in itertools.chain(
             ((name, json.loads(state)) for batch in loaded for name, _, state in batch),
-            ((name, self._namespace_cache[name].read()) for name, (_, size) in candidates.items() if size > SMALL),
+            (
+                (name, self._namespace_cache[name].read())
+                for name, (_, size) in candidates.items()
+                if size > SMALL
+            ),
         ):
             yield from (
                 LocatedItem(name, candidates[name][0], key, item)
@@ -288,10 +342,17 @@ class HawserStore(BaseStore):
                 if not wanted or matches(entry.item["value"], wanted):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
-                        warnings.warn("HawserStore has items whose vectors have a different length: put() them again", stacklevel=1)
+                        warnings.warn(
+                            "HawserStore has items whose vectors have a different length: put() them again",
+                            stacklevel=1,
+                        )
                     yield similarity, entry
 
-        best = heapq.nlargest(op.offset + op.limit, scored(), lambda s: (-2 if s[0] is None else s[0], s[1].item["updated_at"]))
+        best = heapq.nlargest(
+            op.offset + op.limit,
+            scored(),
+            lambda s: (-2 if s[0] is None else s[0], s[1].item["updated_at"]),
+        )
         if op.refresh_ttl:
             self._refresh([entry for _, entry in best[op.offset :]])
         return [
@@ -304,9 +365,15 @@ class HawserStore(BaseStore):
         conditions = op.match_conditions or ()
         for condition in conditions:
             _segments(condition.path)
-        prefix = next((condition.path for condition in conditions if condition.match_type == "prefix"), ())
+        prefix = next(
+            (condition.path for condition in conditions if condition.match_type == "prefix"), ()
+        )
         below = self._namespaces(tuple(itertools.takewhile(lambda part: part != "*", prefix)))
-        candidates = [(namespace, version) for namespace, version in below if all(fits(c, namespace) for c in conditions)]
+        candidates = [
+            (namespace, version)
+            for namespace, version in below
+            if all(fits(c, namespace) for c in conditions)
+        ]
         unsure = {
             namespace: version
             for namespace, version in candidates
@@ -315,7 +382,9 @@ class HawserStore(BaseStore):
         nonempty = [namespace for namespace, _ in candidates if namespace not in unsure] + [
             entry.namespace for entry in self._items(unsure.items())
         ]
-        return sorted({namespace[: op.max_depth] for namespace in nonempty})[op.offset : op.offset + op.limit]
+        return sorted({namespace[: op.max_depth] for namespace in nonempty})[
+            op.offset : op.offset + op.limit
+        ]
 
     def sweep_ttl(self) -> int:
         """Delete the expired items, and return their number. No item expires while retention is paused after a restore."""
@@ -326,11 +395,16 @@ class HawserStore(BaseStore):
         ]
         if due and is_expiry_paused(self.hawser, due[0][0]):
             return 0
-        return sum(self._namespace_cache[name].sweep(self._labels(name, namespace)) for name, namespace in due)
+        return sum(
+            self._namespace_cache[name].sweep(self._labels(name, namespace))
+            for name, namespace in due
+        )
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
         """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
-        minutes = sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
+        minutes = (
+            sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
+        )
         if not (isinstance(minutes, (int, float)) and 0 < 60 * minutes < threading.TIMEOUT_MAX):
             raise Invalid(f"sweep_interval_minutes must be greater than 0, not {minutes!r}")
         if self._sweeper and not self._sweeper[1].done():
@@ -343,7 +417,11 @@ class HawserStore(BaseStore):
                 try:
                     self.sweep_ttl()
                 except HawserError as error:
-                    log.warning("cannot delete expired items under %r, retrying at the next sweep: %s", self._prefix, error)
+                    log.warning(
+                        "cannot delete expired items under %r, retrying at the next sweep: %s",
+                        self._prefix,
+                        error,
+                    )
 
         self._sweeper = threading.Thread(target=sweep, name="hawserdb sweeper", daemon=True), future
         self._sweeper[0].start()
@@ -360,7 +438,10 @@ class HawserStore(BaseStore):
 
 
 def _warn(what: str) -> None:
-    warnings.warn(f"HawserStore does not support semantic search without the index setting: {what}", stacklevel=2)
+    warnings.warn(
+        f"HawserStore does not support semantic search without the index setting: {what}",
+        stacklevel=2,
+    )
 
 
 def _by_text(texts: Sequence[str], vectors: Sequence[Vector]) -> dict[str, Vector]:
@@ -372,7 +453,9 @@ def _by_text(texts: Sequence[str], vectors: Sequence[Vector]) -> dict[str, Vecto
 def _segments(namespace: tuple[str, ...]) -> list[str]:
     """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
-        raise InvalidNamespaceError(f"a namespace must be a tuple of non-empty strings, not {namespace!r}")
+        raise InvalidNamespaceError(
+            f"a namespace must be a tuple of non-empty strings, not {namespace!r}"
+        )
     return [segment_of(sanitize(part)) for part in namespace]
 
 
@@ -381,4 +464,8 @@ def _path(namespace: tuple[str, ...]) -> str:
 
 
 def _shown(item: Stored) -> dict[str, Any]:
-    return {"value": copy.deepcopy(item["value"]), "created_at": item["created_at"], "updated_at": item["updated_at"]}
+    return {
+        "value": copy.deepcopy(item["value"]),
+        "created_at": item["created_at"],
+        "updated_at": item["updated_at"],
+    }

@@ -37,7 +37,9 @@ def dump_transcript(serde: SerializerProtocol, value: Any, known: Iterable[Value
         kind, data = serde.dumps_typed(entry.value)
         pieces.append(json.dumps([entry.message_id, kind]).encode() + b"\n" + data)
     if len(pieces) != value.head + 1:
-        raise ValueError(f"transcript {value.transcript_id} has {len(pieces) - 1} entries, expected {value.head}")
+        raise ValueError(
+            f"transcript {value.transcript_id} has {len(pieces) - 1} entries, expected {value.head}"
+        )
     return Value(KIND, tuple(pieces))
 
 

@@ -28,10 +28,19 @@ def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> 
         kind, data = dumps_typed(serde, value)
         return Value(kind, (data,))
     kind, data = dumps_typed(serde.serde, value)
-    name, seal = serde.cipher.encrypt(hashlib.sha256(data).digest())  # detects dropped or reordered pieces
+    name, seal = serde.cipher.encrypt(
+        hashlib.sha256(data).digest()
+    )  # detects dropped or reordered pieces
     known = _decrypt(serde.cipher, before) if before and before.kind.endswith(f"+{name}") else []
-    pieces = [(piece, ciphertext or serde.cipher.encrypt(piece)[1]) for piece, ciphertext in _cut(data, known)]
-    return Value(f"{kind}+{name}", (seal, *(ciphertext for _, ciphertext in pieces)), tuple(piece for piece, _ in pieces))
+    pieces = [
+        (piece, ciphertext or serde.cipher.encrypt(piece)[1])
+        for piece, ciphertext in _cut(data, known)
+    ]
+    return Value(
+        f"{kind}+{name}",
+        (seal, *(ciphertext for _, ciphertext in pieces)),
+        tuple(piece for piece, _ in pieces),
+    )
 
 
 def load(serde: SerializerProtocol, value: Value) -> Any:
@@ -49,7 +58,9 @@ def _decrypt(cipher: CipherProtocol, value: Value) -> list[tuple[bytes, bytes]]:
     """Return the plaintext and ciphertext of each piece of a value. The plaintext is cached in the value."""
     if value.plain is None:
         name = value.kind.rpartition("+")[2]
-        object.__setattr__(value, "plain", tuple(cipher.decrypt(name, piece) for piece in value.pieces[1:]))
+        object.__setattr__(
+            value, "plain", tuple(cipher.decrypt(name, piece) for piece in value.pieces[1:])
+        )
     return list(zip(value.plain or (), value.pieces[1:], strict=True))
 
 
@@ -68,7 +79,9 @@ def _cut(data: bytes, known: Sequence[tuple[bytes, bytes]]) -> Iterator[tuple[by
             next_known += 1
 
 
-def _find(data: bytes, at: int, known: Sequence[tuple[bytes, bytes]], first: int) -> tuple[int, int]:
+def _find(
+    data: bytes, at: int, known: Sequence[tuple[bytes, bytes]], first: int
+) -> tuple[int, int]:
     """Return the offset and index of the next known piece in data. Distant pieces are sampled at doubling steps."""
     step = 0
     while first + step < len(known):

@@ -25,7 +25,9 @@ class Overrides:
     approval for all arguments that the function cannot inspect.
     """
 
-    def __init__(self, run: AsyncRun, keys_of: Callable[[str | None, str | None], Sequence[str]]) -> None:
+    def __init__(
+        self, run: AsyncRun, keys_of: Callable[[str | None, str | None], Sequence[str]]
+    ) -> None:
         self._run, self._keys_of = run, keys_of
         self._originals: list[tuple[Tool, dict[str, Any]]] = []
 
@@ -38,7 +40,10 @@ class Overrides:
             if kind in ("function_call", "custom_tool_call"):
                 call = ToolCall(name, item.get("call_id"), self._keys_of(name, item.get("call_id")))
                 calls.setdefault(name, {})[call.id or ""] = approvals.recorded(call)
-            elif kind == "mcp_approval_request" and approvals.recorded(ToolCall(name, item.get("id"), ())) is Recorded.QUESTION:
+            elif (
+                kind == "mcp_approval_request"
+                and approvals.recorded(ToolCall(name, item.get("id"), ())) is Recorded.QUESTION
+            ):
                 self._ask_instead_of_callback(tools, item.get("server_label"))
         for tool in tools:
             recorded = calls.get(tool.name, {})
@@ -61,16 +66,25 @@ class Overrides:
 
     def _replace_custom(self, tool: CustomTool, recorded: Mapping[str, Recorded]) -> None:
         rule = _rule_for(recorded, tool.runtime_needs_approval())
-        callback = _unless_asked(tool.runtime_on_approval(), lambda call_id: recorded.get(call_id, Recorded.NOTHING))
-        self._replace(tool, runtime_needs_approval=lambda: rule, runtime_on_approval=lambda: callback)
+        callback = _unless_asked(
+            tool.runtime_on_approval(), lambda call_id: recorded.get(call_id, Recorded.NOTHING)
+        )
+        self._replace(
+            tool, runtime_needs_approval=lambda: rule, runtime_on_approval=lambda: callback
+        )
 
     def _ask_instead_of_callback(self, tools: Sequence[Tool], server_label: str | None) -> None:
         for tool in tools:
-            if isinstance(tool, HostedMCPTool) and tool.tool_config.get("server_label") == server_label:
+            if (
+                isinstance(tool, HostedMCPTool)
+                and tool.tool_config.get("server_label") == server_label
+            ):
                 self._replace(tool, on_approval_request=None)
 
 
-def follow_journal(run: AsyncRun, tool: ShellTool | ApplyPatchTool, key_of: Callable[[Any, str], str]) -> None:
+def follow_journal(
+    run: AsyncRun, tool: ShellTool | ApplyPatchTool, key_of: Callable[[Any, str], str]
+) -> None:
     """Wrap the rule and the callback of the adapter's copy of a tool. ``key_of`` returns the step key of an action."""
     rule = tool.needs_approval
 
@@ -79,7 +93,9 @@ def follow_journal(run: AsyncRun, tool: ShellTool | ApplyPatchTool, key_of: Call
         return await _needs_approval(recorded, rule, context, action, call_id)
 
     tool.needs_approval = needs_approval
-    tool.on_approval = _unless_asked(tool.on_approval, lambda call_id: Approvals(run).recorded(ToolCall(tool.name, call_id, ())))
+    tool.on_approval = _unless_asked(
+        tool.on_approval, lambda call_id: Approvals(run).recorded(ToolCall(tool.name, call_id, ()))
+    )
 
 
 def _rule_for(recorded: Mapping[str, Recorded], rule: Rule) -> Rule:
@@ -88,7 +104,9 @@ def _rule_for(recorded: Mapping[str, Recorded], rule: Rule) -> Rule:
         return Recorded.QUESTION in kinds
 
     async def needs_approval(context: Any, arguments: Any, call_id: str) -> bool:
-        return await _needs_approval(recorded.get(call_id, Recorded.NOTHING), rule, context, arguments, call_id)
+        return await _needs_approval(
+            recorded.get(call_id, Recorded.NOTHING), rule, context, arguments, call_id
+        )
 
     return needs_approval
 
@@ -100,8 +118,12 @@ async def _needs_approval(recorded: Recorded, rule: Rule, *arguments: Any) -> bo
     return bool(await result if inspect.isawaitable(result) else result)
 
 
-def _unless_asked(callback: Callable[..., Any] | None, recorded: Callable[[str], Recorded]) -> Callable[..., Any] | None:
+def _unless_asked(
+    callback: Callable[..., Any] | None, recorded: Callable[[str], Recorded]
+) -> Callable[..., Any] | None:
     """Return an ``on_approval`` callback that leaves a call with a recorded question to the person."""
     if callback is None:
         return None
-    return lambda context, item: {} if recorded(item.call_id) is Recorded.QUESTION else callback(context, item)
+    return lambda context, item: (
+        {} if recorded(item.call_id) is Recorded.QUESTION else callback(context, item)
+    )

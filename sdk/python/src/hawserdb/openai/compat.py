@@ -23,8 +23,16 @@ from .._adapters.release import Release
 RELEASE = Release("the OpenAI Agents SDK", "openai-agents", "0.28.0", oldest="0.24")
 CLIENT = Release("OpenAI's client", "openai", "3.76.1", warns=False)
 _RUN_LOOP_FUNCTIONS = (
-    *("response_terminal_failure_error", "response_error_event_failure_error", "normalize_response_id"),
-    *("_response_usage_to_usage", "_requests_for_response_without_usage", "_extract_raw_usage_snapshot"),
+    *(
+        "response_terminal_failure_error",
+        "response_error_event_failure_error",
+        "normalize_response_id",
+    ),
+    *(
+        "_response_usage_to_usage",
+        "_requests_for_response_without_usage",
+        "_extract_raw_usage_snapshot",
+    ),
 )
 PARTS = {  # for durable runs
     "agents.run.AgentRunner.run": "self starting_agent input",
@@ -47,22 +55,32 @@ with RELEASE.checked({}):
     from agents.memory.session import _await_mutation, _call_session_method, _get_session_wrapper
     from agents.run import get_default_agent_runner, set_default_agent_runner
     from agents.run_internal import run_loop
-    from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
+    from agents.tool import (
+        _DEFAULT_FAILURE_HANDLED_ATTR,
+        _FailureHandlingFunctionToolInvoker,
+        _invoke_function_tool_with_metadata,
+    )
     from agents.tool_context import ToolContext
 
 with CLIENT.checked({"openai._models.add_request_id._request_id": ""}):
     from openai._models import construct_type
 
-if RELEASE.is_at_least("0.28"):  # older releases lack some of these parts, and their sessions work without them
+if RELEASE.is_at_least(
+    "0.28"
+):  # older releases lack some of these parts, and their sessions work without them
     RELEASE.check(PARTS | _SESSION_HOOKS)
 
 _sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
 await_mutation = _await_mutation  # finishes a session's change although its caller is cancelled, as the SDK's sessions do
 
 T = TypeVar("T")
-Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options to run
+Prepare = Callable[
+    [dict[str, Any]], tuple[Agent[Any], dict[str, Any]]
+]  # returns the agent and the options to run
 
-_agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar("hawserdb tool", default=None)
+_agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar(
+    "hawserdb tool", default=None
+)
 
 
 @functools.cache
@@ -95,7 +113,9 @@ def event_error(event: Any) -> Exception:
     return cast("Exception", _sdk.response_error_event_failure_error(event.type, event))
 
 
-def model_response(response: Any, items: list[Any], settings: ModelSettings | None) -> ModelResponse:
+def model_response(
+    response: Any, items: list[Any], settings: ModelSettings | None
+) -> ModelResponse:
     """Convert the response that has completed a stream. ``items`` are the stream's output items."""
     usage = _sdk._response_usage_to_usage(response.usage) if response.usage else None
     return ModelResponse(
@@ -103,7 +123,9 @@ def model_response(response: Any, items: list[Any], settings: ModelSettings | No
         usage=usage or Usage(requests=_sdk._requests_for_response_without_usage(response)),
         response_id=_sdk.normalize_response_id(response.id),
         request_id=getattr(response, "_request_id", None),
-        raw_usage=_sdk._extract_raw_usage_snapshot(response) if settings and settings.preserve_raw_usage else None,
+        raw_usage=_sdk._extract_raw_usage_snapshot(response)
+        if settings and settings.preserve_raw_usage
+        else None,
     )
 
 
@@ -122,7 +144,9 @@ class Snapshot:
 def add_session_hooks(kind: Any, snapshot: Callable[..., Awaitable[Snapshot | None]]) -> None:
     """Give a session class the two hooks that compaction needs if the session has a limit."""
     kind._get_compaction_snapshot = snapshot
-    kind._windowed_get_items = kind.get_items  # the SDK offers its window only to this method, and not to a subclass's override
+    kind._windowed_get_items = (
+        kind.get_items
+    )  # the SDK offers its window only to this method, and not to a subclass's override
 
 
 def report_limit(session: SessionABC, limit: int | None) -> None:
@@ -134,18 +158,24 @@ def report_limit(session: SessionABC, limit: int | None) -> None:
 class SessionProxy:
     """The base of an object that the SDK must treat as the session that the object wraps."""
 
-    _get_items_with_generation = _add_items_with_generation = None  # the SDK would bypass the steps through these methods
+    _get_items_with_generation = _add_items_with_generation = (
+        None  # the SDK would bypass the steps through these methods
+    )
 
     _session: Any
 
     @property  # type: ignore[misc]
-    def __class__(self) -> Any:  # the SDK writes different items to conversations that OpenAI stores
+    def __class__(
+        self,
+    ) -> Any:  # the SDK writes different items to conversations that OpenAI stores
         return type(self._session)
 
 
 async def call_session(session: Any, method: str, *args: Any, wrapper: Any) -> Any:
     """Call a session's method as the SDK does, which passes ``wrapper`` only to a session that accepts it."""
-    return await _call_session_method(getattr(session, method), *args, wrapper=_get_session_wrapper(session, wrapper))
+    return await _call_session_method(
+        getattr(session, method), *args, wrapper=_get_session_wrapper(session, wrapper)
+    )
 
 
 # Tools
@@ -170,13 +200,21 @@ class _Invoker(_FailureHandlingFunctionToolInvoker):
 def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
     """Return a copy of a tool that calls a function."""
     clone, original = copy.copy(tool), tool.on_invoke_tool
-    clone.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
+    clone.on_invoke_tool = (
+        _Invoker(original, invoke)
+        if isinstance(original, _FailureHandlingFunctionToolInvoker)
+        else invoke
+    )
     return clone
 
 
-async def invoke_tool(tool: FunctionTool, context: ToolContext[Any], arguments: str) -> tuple[Any, bool]:
+async def invoke_tool(
+    tool: FunctionTool, context: ToolContext[Any], arguments: str
+) -> tuple[Any, bool]:
     """Call a tool with its timeout. Return the output, and whether that output is the SDK's text for an error."""
-    result = await _invoke_function_tool_with_metadata(function_tool=tool, context=context, arguments=arguments)
+    result = await _invoke_function_tool_with_metadata(
+        function_tool=tool, context=context, arguments=arguments
+    )
     return result.output, result.is_sdk_generated_error
 
 
@@ -239,7 +277,9 @@ def _wrapped_runner() -> Iterator[None]:
         with _wrapping:
             runner.users -= 1
             previous = runner._runner
-            if not runner.users and get_default_agent_runner() is runner:  # the program may have set its own runner meanwhile
+            if (
+                not runner.users and get_default_agent_runner() is runner
+            ):  # the program may have set its own runner meanwhile
                 set_default_agent_runner(previous)
 
 

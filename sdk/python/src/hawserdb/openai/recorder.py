@@ -8,7 +8,16 @@ from __future__ import annotations
 import dataclasses
 from typing import Any
 
-from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, Tool, ToolApprovalItem
+from agents import (
+    Agent,
+    FunctionTool,
+    Handoff,
+    Model,
+    ModelProvider,
+    RunConfig,
+    Tool,
+    ToolApprovalItem,
+)
 from agents.tool_context import ToolContext
 
 from . import compat, tools
@@ -21,14 +30,24 @@ class Recorder:
     def __init__(self, steps: Steps, config: RunConfig) -> None:
         compat.check_release()
         self._steps = steps
-        self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # holds the original too, so that its id is not reused
-        self._inner: dict[str, Recorder] = {}  # recorders for calls of agents that are used as tools
-        self._config = dataclasses.replace(config, model=self._model(config.model), model_provider=_Provider(steps, config))
+        self._agents: dict[
+            int, tuple[Agent[Any], Agent[Any]]
+        ] = {}  # holds the original too, so that its id is not reused
+        self._inner: dict[
+            str, Recorder
+        ] = {}  # recorders for calls of agents that are used as tools
+        self._config = dataclasses.replace(
+            config, model=self._model(config.model), model_provider=_Provider(steps, config)
+        )
 
     def options(self, given: dict[str, Any]) -> dict[str, Any]:
         """Return the keyword arguments for the SDK's runner."""
         session, self._steps.context = given.get("session"), given.get("context")
-        return {**given, "run_config": self._config, "session": None if session is None else RecordedSession(self._steps, session)}
+        return {
+            **given,
+            "run_config": self._config,
+            "session": None if session is None else RecordedSession(self._steps, session),
+        }
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:
         """Return the recording copy of an agent, with copies of its handoff targets."""
@@ -36,7 +55,9 @@ class Recorder:
         async def get_mcp_tools(run_context: Any) -> list[Tool]:
             mcp_tools = await agent.get_mcp_tools(run_context)
             return [
-                tools.function_tool(self._steps, item, is_mcp=True) if isinstance(item, FunctionTool) else item
+                tools.function_tool(self._steps, item, is_mcp=True)
+                if isinstance(item, FunctionTool)
+                else item
                 for item in mcp_tools
             ]
 
@@ -44,7 +65,10 @@ class Recorder:
             clone = agent.clone(tools=[self._tool(tool) for tool in agent.tools])
             self._agents[id(agent)] = self._agents[id(clone)] = agent, clone
             clone.model = self._model(agent.model)
-            clone.handoffs = [self._handoff(to) if isinstance(to, Handoff) else self.agent(to) for to in agent.handoffs]
+            clone.handoffs = [
+                self._handoff(to) if isinstance(to, Handoff) else self.agent(to)
+                for to in agent.handoffs
+            ]
             compat.with_methods(clone, get_mcp_tools=get_mcp_tools)
         return self._agents[id(agent)][1]
 
@@ -83,9 +107,13 @@ class Recorder:
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
             key = self._steps.tool_key(tool.name, context.tool_call_id)
-            if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # recorded by 0.1.0
+            if key not in self._inner and "result" in (
+                run.sync._execution.journal.step(key) or {}
+            ):  # recorded by 0.1.0
                 result = await as_one_step.on_invoke_tool(context, arguments)
-                if result is not None or run.sync._is_in_old_part():  # otherwise the agent had stopped for an approval
+                if (
+                    result is not None or run.sync._is_in_old_part()
+                ):  # otherwise the agent had stopped for an approval
                     return result
 
             def prepare(given: dict[str, Any]) -> tuple[Agent[Any], dict[str, Any]]:

@@ -10,7 +10,16 @@ import json
 from collections.abc import AsyncGenerator, AsyncIterator
 from typing import Any, cast
 
-from agents import Agent, RunConfig, Runner, RunResult, RunResultStreaming, RunState, StreamEvent, TResponseInputItem
+from agents import (
+    Agent,
+    RunConfig,
+    Runner,
+    RunResult,
+    RunResultStreaming,
+    RunState,
+    StreamEvent,
+    TResponseInputItem,
+)
 
 from .._adapters.approval import Approvals, ToolCall
 from ..durable import AsyncRun
@@ -60,7 +69,9 @@ def run_agent_streamed(
         async with _recorder(run, key or agent.name, run_config, stream) as recorder:
             begin: str | list[TResponseInputItem] | RunState[Any] = input
             while True:
-                result = Runner.run_streamed(recorder.agent(agent), begin, **recorder.options(kwargs))
+                result = Runner.run_streamed(
+                    recorder.agent(agent), begin, **recorder.options(kwargs)
+                )
                 yield result
                 if not result.interruptions:
                     return
@@ -81,7 +92,9 @@ class StreamedRun:
         async with contextlib.aclosing(self._results):
             async for result in self._results:
                 self._result = result
-                async with contextlib.aclosing(cast("AsyncGenerator[StreamEvent, None]", result.stream_events())) as events:
+                async with contextlib.aclosing(
+                    cast("AsyncGenerator[StreamEvent, None]", result.stream_events())
+                ) as events:
                     async for event in events:
                         yield event
 
@@ -92,7 +105,9 @@ class StreamedRun:
 
 
 @contextlib.asynccontextmanager
-async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] | None, stream: bool) -> AsyncIterator[Recorder]:
+async def _recorder(
+    run: AsyncRun, key: str, given: RunConfig | dict[str, Any] | None, stream: bool
+) -> AsyncIterator[Recorder]:
     config = given if isinstance(given, RunConfig) else RunConfig(**given or {})
     try:
         with contextlib.closing(Recorder(Steps(run, key, stream=stream), config)) as recorder:
@@ -102,15 +117,30 @@ async def _recorder(run: AsyncRun, key: str, given: RunConfig | dict[str, Any] |
             await config.model_provider.aclose()
 
 
-async def _ask(run: AsyncRun, recorder: Recorder, result: RunResult | RunResultStreaming) -> RunState[Any]:
+async def _ask(
+    run: AsyncRun, recorder: Recorder, result: RunResult | RunResultStreaming
+) -> RunState[Any]:
     """Ask a person about each tool call that needs an approval, and return the state from which the agent resumes."""
     state = result.to_state()
     for item in result.interruptions:
         arguments = item.arguments
-        if arguments is None and not run.sync._execution.journal.is_old:  # old runs identify their questions by the text
-            call = item.raw_item if isinstance(item.raw_item, dict) else item.raw_item.model_dump(mode="json", exclude_none=True)
-            arguments = json.dumps(next((call[name] for name in ("action", "operation", "operations") if name in call), None))
-        if await Approvals(run).aallows(ToolCall(item.name, item.call_id, recorder.keys_of(item), arguments, item.agent.name)):
+        if (
+            arguments is None and not run.sync._execution.journal.is_old
+        ):  # old runs identify their questions by the text
+            call = (
+                item.raw_item
+                if isinstance(item.raw_item, dict)
+                else item.raw_item.model_dump(mode="json", exclude_none=True)
+            )
+            arguments = json.dumps(
+                next(
+                    (call[name] for name in ("action", "operation", "operations") if name in call),
+                    None,
+                )
+            )
+        if await Approvals(run).aallows(
+            ToolCall(item.name, item.call_id, recorder.keys_of(item), arguments, item.agent.name)
+        ):
             state.approve(item)
         else:
             state.reject(item)

@@ -61,7 +61,10 @@ class HawserSession(SessionABC):
 
         The replacement also removes the oldest items for which ``prune_prefix`` returns true.
         """
-        if (type(self).get_items, type(self).add_items) != (HawserSession.get_items, HawserSession.add_items):
+        if (type(self).get_items, type(self).add_items) != (
+            HawserSession.get_items,
+            HawserSession.add_items,
+        ):
             return None  # the snapshot would bypass a subclass that transforms items
         seen = await _call(self._lines.read) or []
         first = max(len(seen) - limit, 0)
@@ -69,7 +72,9 @@ class HawserSession(SessionABC):
         async def replace_suffix(start: int, output: list[TResponseInputItem]) -> bool:
             if first + start >= len(seen):
                 return False
-            kept = itertools.dropwhile(lambda line: prune_prefix and prune_prefix(json.loads(line)), seen[: first + start])
+            kept = itertools.dropwhile(
+                lambda line: prune_prefix and prune_prefix(json.loads(line)), seen[: first + start]
+            )
             new, is_replaced = [*kept, *map(line_of, output)], False
 
             def replace(lines: list[bytes]) -> list[bytes] | None:
@@ -80,7 +85,9 @@ class HawserSession(SessionABC):
             await compat.await_mutation(_call(self._lines.change, replace))
             return is_replaced
 
-        return compat.Snapshot([json.loads(line) for line in seen[first:]], first == 0, replace_suffix)
+        return compat.Snapshot(
+            [json.loads(line) for line in seen[first:]], first == 0, replace_suffix
+        )
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
         """Append items to the history atomically."""

@@ -25,8 +25,15 @@ from .stream import collect, write_text
 
 ANSWER = TypeAdapter(ModelResponse)
 SESSION = "the session"  # the step's name in errors
-ALL = 2**31 - 1  # a limit that selects all items, because None selects the limit in the session's settings
-PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # the fields in which two deltas of one text differ
+ALL = (
+    2**31 - 1
+)  # a limit that selects all items, because None selects the limit in the session's settings
+PARTS = (
+    "delta",
+    "logprobs",
+    "sequence_number",
+    "obfuscation",
+)  # the fields in which two deltas of one text differ
 
 
 class Steps:
@@ -37,7 +44,9 @@ class Steps:
         self.stream = stream  # whether the text of responses goes to the run's output stream
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
-        self.inner_agents: dict[str, str] = {}  # the names of the agents that are used as tools, by the name of the tool
+        self.inner_agents: dict[
+            str, str
+        ] = {}  # the names of the agents that are used as tools, by the name of the tool
         self.overrides = Overrides(run, self.keys_of)
 
     def tool_key(self, tool: str | None, call_id: str | None) -> str:
@@ -49,7 +58,13 @@ class Steps:
         key = self.tool_key(tool, call_id)
         if tool not in self.inner_agents:
             return [key]
-        return [key, *(f"{key} / {self.inner_agents[tool]}: {kind} 1" for kind in ("answer", "streamed answer"))]
+        return [
+            key,
+            *(
+                f"{key} / {self.inner_agents[tool]}: {kind} 1"
+                for kind in ("answer", "streamed answer")
+            ),
+        ]
 
     def peek(self, kind: str) -> str:
         """Return the key that :meth:`next` will return."""
@@ -61,18 +76,30 @@ class Steps:
         self._counts[kind] += 1
         return key
 
-    async def tracked(self, label: str, key: str, call: Callable[..., Awaitable[Any]], *args: Any, **policy: Any) -> Any:
+    async def tracked(
+        self, label: str, key: str, call: Callable[..., Awaitable[Any]], *args: Any, **policy: Any
+    ) -> Any:
         """Return the result of a step that can change the context."""
-        context = self.context.context if isinstance(self.context, RunContextWrapper) else self.context
-        return await TrackedStep(self.run, label, context=context).acall(key, call, args, Policy(**policy))
+        context = (
+            self.context.context if isinstance(self.context, RunContextWrapper) else self.context
+        )
+        return await TrackedStep(self.run, label, context=context).acall(
+            key, call, args, Policy(**policy)
+        )
 
-    async def added(self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any) -> Any:
+    async def added(
+        self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any
+    ) -> Any:
         """Return the result of a step that 0.1.0 did not record. A plain function runs on the event loop, as in the SDK."""
 
         async def work(*_: Any) -> Any:
             return await awaited(call())
 
-        return await work() if self.run.sync._is_in_old_part() else await self.tracked(label, key, work, *args, **policy)
+        return (
+            await work()
+            if self.run.sync._is_in_old_part()
+            else await self.tracked(label, key, work, *args, **policy)
+        )
 
     def compared(self, instructions: str | None, items: Any) -> tuple[str | None, Any]:
         """Return the parts of a model's input that must be the same on replay. Instructions may change, as a date does."""
@@ -80,7 +107,11 @@ class Steps:
             return instructions, items
         if not isinstance(items, list):
             return None, items
-        return None, [item for item in items if not (isinstance(item, dict) and item.get("role") in ("system", "developer"))]
+        return None, [
+            item
+            for item in items
+            if not (isinstance(item, dict) and item.get("role") in ("system", "developer"))
+        ]
 
 
 async def awaited(result: Any) -> Any:
@@ -91,25 +122,37 @@ async def awaited(result: Any) -> Any:
 def recorded_model(steps: Steps, model: Model) -> Model:
     """Return a copy of a model that records its responses as steps."""
 
-    async def get_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> ModelResponse:  # noqa: A002
+    async def get_response(
+        system_instructions: str | None, input: Any, *args: Any, **kwargs: Any  # noqa: A002
+    ) -> ModelResponse:  # noqa: A002, RUF100
         async def ask(*_: Any) -> Any:
             if steps.stream:
-                events = write_text(model.stream_response(system_instructions, _paired(input), *args, **kwargs))
+                events = write_text(
+                    model.stream_response(system_instructions, _paired(input), *args, **kwargs)
+                )
                 answer = await collect(events, args[0] if args else kwargs.get("model_settings"))
             else:
-                answer = await model.get_response(system_instructions, _paired(input), *args, **kwargs)
+                answer = await model.get_response(
+                    system_instructions, _paired(input), *args, **kwargs
+                )
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
         steps.overrides.restore()
-        record = await steps.run._step(steps.next("answer"), ask, steps.compared(system_instructions, input), Policy())
+        record = await steps.run._step(
+            steps.next("answer"), ask, steps.compared(system_instructions, input), Policy()
+        )
         steps.overrides.apply(_tools_in(args, kwargs), record["output"])
         answer = ANSWER.validate_python({**record, "output": []})
         answer.output = [compat.restore(TResponseOutputItem, item) for item in record["output"]]
         return answer
 
-    async def stream_response(system_instructions: str | None, input: Any, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:  # noqa: A002
-        live: asyncio.Queue[Any] = asyncio.Queue()  # the events of one response; None follows the last event
+    async def stream_response(
+        system_instructions: str | None, input: Any, *args: Any, **kwargs: Any  # noqa: A002
+    ) -> AsyncIterator[Any]:  # noqa: A002, RUF100
+        live: asyncio.Queue[Any] = (
+            asyncio.Queue()
+        )  # the events of one response; None follows the last event
         is_live = False
 
         async def ask(*_: Any) -> list[Any]:
@@ -119,16 +162,25 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             source = model.stream_response(system_instructions, _paired(input), *args, **kwargs)
             async for event in write_text(source) if steps.stream else source:
                 _join(events, _plain(event))
-                if event.type != "response.completed":  # the agent acts on that event, so it has to be recorded first
+                if (
+                    event.type != "response.completed"
+                ):  # the agent acts on that event, so it has to be recorded first
                     live.put_nowait(event)
             return events
 
         steps.overrides.restore()
         step = asyncio.ensure_future(
-            steps.run._step(steps.next("streamed answer"), ask, steps.compared(system_instructions, input), Policy())
+            steps.run._step(
+                steps.next("streamed answer"),
+                ask,
+                steps.compared(system_instructions, input),
+                Policy(),
+            )
         )
         step.add_done_callback(lambda _: live.put_nowait(None))
-        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the consumer may have stopped reading
+        step.add_done_callback(
+            lambda _: step.cancelled() or step.exception()
+        )  # the consumer may have stopped reading
         try:
             while (event := await live.get()) is not None:
                 yield event
@@ -140,7 +192,9 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             step.cancel()
 
     # The copy keeps its class, by which the SDK chooses settings.
-    return compat.with_methods(copy.copy(model), get_response=get_response, stream_response=stream_response)
+    return compat.with_methods(
+        copy.copy(model), get_response=get_response, stream_response=stream_response
+    )
 
 
 def _tools_in(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Sequence[Tool]:
@@ -151,8 +205,13 @@ def _tools_in(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Sequence[Tool]:
 
 def _output_of(events: list[Any]) -> list[Any]:
     """Return the output items of a recorded stream. Some models omit them from the last event."""
-    completed = [event["response"].get("output") for event in events if event["type"] == "response.completed"]
-    return next(filter(None, completed), [event["item"] for event in events if event["type"] == "response.output_item.done"])
+    completed = [
+        event["response"].get("output") for event in events if event["type"] == "response.completed"
+    ]
+    return next(
+        filter(None, completed),
+        [event["item"] for event in events if event["type"] == "response.output_item.done"],
+    )
 
 
 def _paired(items: Any) -> Any:
@@ -179,7 +238,11 @@ def _paired(items: Any) -> Any:
 
 def _plain(part: Any) -> Any:
     """Return an item or an event as the API sends it."""
-    return part if isinstance(part, dict) else part.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False)
+    return (
+        part
+        if isinstance(part, dict)
+        else part.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False)
+    )
 
 
 def _join(events: list[Any], event: dict[str, Any]) -> None:
@@ -207,7 +270,9 @@ class RecordedSession(compat.SessionProxy):
 
     async def _step(self, method: str, *args: Any, wrapper: Any, once: bool = False) -> Any:
         key = self._steps.next(f"session {method}")
-        return await self._steps.added(SESSION, key, lambda: self._call(method, *args, wrapper=wrapper), once=once)
+        return await self._steps.added(
+            SESSION, key, lambda: self._call(method, *args, wrapper=wrapper), once=once
+        )
 
     async def get_items(self, limit: int | None = None, *, wrapper: Any = None) -> Any:
         """Return the history as the first execution saw it."""
@@ -225,12 +290,19 @@ class RecordedSession(compat.SessionProxy):
                 return len(await self._call("get_items", ALL, wrapper=wrapper))
 
             length = await self._steps.added(SESSION, "length", count)
-            since = [] if is_first else (await self._call("get_items", ALL, wrapper=wrapper))[length:]
+            since = (
+                [] if is_first else (await self._call("get_items", ALL, wrapper=wrapper))[length:]
+            )
             if not any(since[i : i + len(items)] == items for i in range(len(since))):
                 await self._call("add_items", items, wrapper=wrapper)
 
         if items:
-            await self._steps.added(SESSION, self._steps.next("session add_items"), add, self._steps.compared(None, items)[1])
+            await self._steps.added(
+                SESSION,
+                self._steps.next("session add_items"),
+                add,
+                self._steps.compared(None, items)[1],
+            )
 
     async def pop_item(self, *, wrapper: Any = None) -> Any:
         """Remove the newest item. A second attempt would remove another item, so a person decides about that."""

@@ -22,7 +22,14 @@ async def write_text(events: AsyncIterator[Any]) -> AsyncIterator[Any]:
             text.write(event.delta)
         elif event.type == "response.completed" and event.response.output:
             messages = [item for item in event.response.output if item.type == "message"]
-            text.replace("".join(part.text or "" for item in messages for part in item.content or () if part.type == "output_text"))
+            text.replace(
+                "".join(
+                    part.text or ""
+                    for item in messages
+                    for part in item.content or ()
+                    if part.type == "output_text"
+                )
+            )
         yield event
 
 
@@ -41,5 +48,7 @@ async def collect(events: AsyncIterator[Any], settings: ModelSettings | None) ->
         elif event.type in ("error", "response.error"):
             error = compat.event_error(event)
     if error or response is None:
-        raise error or ModelBehaviorError("the model's stream ended before its response was complete")
+        raise error or ModelBehaviorError(
+            "the model's stream ended before its response was complete"
+        )
     return compat.model_response(response, items, settings)

@@ -47,7 +47,9 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
 
         key = steps.tool_key(tool.name, context.tool_call_id)
         retries = None if tool.timeout_seconds is None else 0
-        output = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
+        output = await (steps.added if is_mcp else steps.tracked)(
+            f"tool {tool.name!r}", key, call, arguments, retries=retries
+        )
         if isinstance(output, dict) and FAILED in output:
             compat.mark_failed(context)
             return output[FAILED]
@@ -74,21 +76,33 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
     """
 
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
-        return steps.added(f"tool {tool.name!r}", steps.tool_key(tool.name, call_id), lambda: call(*args), asked, retries=0)
+        return steps.added(
+            f"tool {tool.name!r}",
+            steps.tool_key(tool.name, call_id),
+            lambda: call(*args),
+            asked,
+            retries=0,
+        )
 
     if isinstance(tool, ComputerTool):
         return dataclasses.replace(tool, computer=_provider(steps, tool.computer))
     clone: Any = copy.copy(tool)
     if isinstance(tool, (ShellTool, LocalShellTool)) and (execute := tool.executor):
-        clone.executor = lambda request: step(execute, request, call_id=request.data.call_id, asked=request.data.action)
+        clone.executor = lambda request: step(
+            execute, request, call_id=request.data.call_id, asked=request.data.action
+        )
         if isinstance(tool, ShellTool):
             follow_journal(steps.run, clone, lambda _, call_id: steps.tool_key(tool.name, call_id))
     elif isinstance(tool, CustomTool):
         invoke = tool.on_invoke_tool
-        clone.on_invoke_tool = lambda context, text: step(invoke, context, text, call_id=context.tool_call_id, asked=text)
+        clone.on_invoke_tool = lambda context, text: step(
+            invoke, context, text, call_id=context.tool_call_id, asked=text
+        )
     elif isinstance(tool, ApplyPatchTool):
         clone.editor = _Editor(steps, tool.editor)
-        follow_journal(steps.run, clone, lambda operation, _: steps.peek(f"{operation.type} {operation.path}"))
+        follow_journal(
+            steps.run, clone, lambda operation, _: steps.peek(f"{operation.type} {operation.path}")
+        )
     elif not isinstance(tool, HostedMCPTool):
         return tool
     return clone  # type: ignore[no-any-return]
@@ -106,7 +120,12 @@ class _Editor:
         def edit(operation: Any) -> Awaitable[Any]:
             key = self._steps.next(f"{name} {operation.path}")
             return self._steps.added(
-                "tool 'apply_patch'", key, lambda: attribute(operation), operation.diff, operation.move_to, retries=0
+                "tool 'apply_patch'",
+                key,
+                lambda: attribute(operation),
+                operation.diff,
+                operation.move_to,
+                retries=0,
             )
 
         return edit if name in ("create_file", "update_file", "delete_file") else attribute
@@ -129,7 +148,14 @@ class _Computer:
                 result = await awaited(attribute(*args, **kwargs))
                 return result if name == "screenshot" else None
 
-            return self._steps.added("the computer tool", self._steps.next(f"computer {name}"), call, args, kwargs, retries=0)
+            return self._steps.added(
+                "the computer tool",
+                self._steps.next(f"computer {name}"),
+                call,
+                args,
+                kwargs,
+                retries=0,
+            )
 
         return act
 
@@ -143,7 +169,9 @@ def _provider(steps: Steps, given: Any) -> Any:
         return _Computer(steps, given)
 
     async def create(*, run_context: Any) -> Any:
-        return _Computer(steps, await awaited(getattr(given, "create", given)(run_context=run_context)))
+        return _Computer(
+            steps, await awaited(getattr(given, "create", given)(run_context=run_context))
+        )
 
     async def dispose(*, run_context: Any, computer: Any) -> None:
         if end := getattr(given, "dispose", None):

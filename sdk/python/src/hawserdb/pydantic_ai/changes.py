@@ -16,25 +16,42 @@ from pydantic_ai import CapabilityEvent, CustomEvent, ModelMessage, RunContext
 from pydantic_ai.capabilities.abstract import leaf_capabilities
 
 from . import compat
-from .compat import CapabilityLoadRecord, PendingMessage, RequestedCompaction, UnitSideEffects, run_queue
+from .compat import (
+    CapabilityLoadRecord,
+    PendingMessage,
+    RequestedCompaction,
+    UnitSideEffects,
+    run_queue,
+)
 
 MESSAGES = TypeAdapter(list[ModelMessage])
 LOADS = TypeAdapter(list[CapabilityLoadRecord])
 INSTRUCTIONS = ("system-prompt", "instruction")  # prefixes of part kinds
-IDS = ("run_id", "conversation_id")  # each process generates new ids, so a record stores "" for the ids of its own run
+IDS = (
+    "run_id",
+    "conversation_id",
+)  # each process generates new ids, so a record stores "" for the ids of its own run
 
-_open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar("hawserdb changes", default=())
+_open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar(
+    "hawserdb changes", default=()
+)
 
 
 def stable_parts(messages: list[ModelMessage]) -> list[Any]:
     """Return the parts of messages that the model sees, without timestamps, which differ in each process."""
     dumped = MESSAGES.dump_python(messages, mode="json")
-    return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in dumped]
+    return [
+        [message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])]
+        for message in dumped
+    ]
 
 
 def without_instructions(messages: list[ModelMessage]) -> list[Any]:
     """Return what ``stable_parts`` returns, except instructions and system prompts. Those may change on replay, as a date does."""
-    kept = ([part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)] for _, *parts in stable_parts(messages))
+    kept = (
+        [part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)]
+        for _, *parts in stable_parts(messages)
+    )
     return [parts for parts in kept if parts]
 
 
@@ -50,17 +67,23 @@ class History:
         indexes = {id(message): index for index, message in enumerate(self._messages)}
         appended = set(map(id, compat.appended_messages(self._ctx)))
         entries: list[Any] = []
-        for message, dump in zip(messages, MESSAGES.dump_python(messages, mode="json"), strict=True):
+        for message, dump in zip(
+            messages, MESSAGES.dump_python(messages, mode="json"), strict=True
+        ):
             index = indexes.get(id(message))
             if index is not None and self._dumps[index] == dump:
                 entries.append(index)
             else:
                 dump |= {name: "" for name in IDS if dump.get(name) == getattr(self._ctx, name)}
-                entries.append({"message": dump, "place": index, "appended": id(message) in appended})
+                entries.append(
+                    {"message": dump, "place": index, "appended": id(message) in appended}
+                )
         return None if entries == list(range(len(self._messages))) else entries
 
     @staticmethod
-    def restore(ctx: RunContext[Any], messages: list[ModelMessage], difference: list[Any] | None) -> list[ModelMessage]:
+    def restore(
+        ctx: RunContext[Any], messages: list[ModelMessage], difference: list[Any] | None
+    ) -> list[ModelMessage]:
         """Apply a difference to messages, and return the new history."""
 
         def restored(item: dict[str, Any]) -> ModelMessage:
@@ -88,28 +111,53 @@ class Changes:
         self._ctx, self._queue = ctx, run_queue(ctx)
         self._history = History(ctx, ctx.messages) if with_history else None
         self._waiting = [(pending, pending.priority) for pending in self._queue]
-        self._loads, self._compaction = list(compat.capability_loads(self._queue)), compat.compactions(ctx).requested
+        self._loads, self._compaction = (
+            list(compat.capability_loads(self._queue)),
+            compat.compactions(ctx).requested,
+        )
         self._effects = UnitSideEffects(execution_id="")
         self._has_ended = False
-        _open.set((*(outer for outer in _open.get() if not outer._has_ended), self))  # for the rest of the step's task
+        _open.set(
+            (*(outer for outer in _open.get() if not outer._has_ended), self)
+        )  # for the rest of the step's task
 
     def end(self) -> dict[str, Any]:
         """Return the changes as JSON."""
         self._has_ended = True
         changes: dict[str, Any] = {}
         priorities = {pending.enqueue_id: pending.priority for pending in self._queue}
-        effects = UnitSideEffects([item for item in self._effects.enqueued if item.enqueue_id in priorities], self._effects.emitted)
+        effects = UnitSideEffects(
+            [item for item in self._effects.enqueued if item.enqueue_id in priorities],
+            self._effects.emitted,
+        )
         if effects:
             changes["effects"] = TypeAdapter(UnitSideEffects).dump_python(effects, mode="json")
         if moved := [item for item, was in self._waiting if priorities.get(item.enqueue_id) != was]:
-            changes["moved"] = [[item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)] for item in moved]
-        if loads := [item for item in compat.capability_loads(self._queue) if item not in self._loads]:
+            changes["moved"] = [
+                [item.enqueue_id, stable_parts(item.messages), priorities.get(item.enqueue_id)]
+                for item in moved
+            ]
+        if loads := [
+            item for item in compat.capability_loads(self._queue) if item not in self._loads
+        ]:
             changes["loads"] = LOADS.dump_python(loads, mode="json")
         if (wanted := compat.compactions(self._ctx).requested) is not self._compaction:
             chosen = wanted and wanted.capabilities
-            indexes = [index for index, item in enumerate(_capabilities(self._ctx)) if any(item is other for other in chosen or ())]
-            changes["compaction"] = wanted and [wanted.reason, wanted.focus, indexes, wanted.fallback]
-        if self._history and (difference := self._history.difference(self._ctx.messages)) is not None:
+            indexes = [
+                index
+                for index, item in enumerate(_capabilities(self._ctx))
+                if any(item is other for other in chosen or ())
+            ]
+            changes["compaction"] = wanted and [
+                wanted.reason,
+                wanted.focus,
+                indexes,
+                wanted.fallback,
+            ]
+        if (
+            self._history
+            and (difference := self._history.difference(self._ctx.messages)) is not None
+        ):
             changes["history"] = difference
         return changes
 
@@ -134,10 +182,14 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
     if wanted := changes.get("compaction"):
         reason, focus, indexes, fallback = wanted
         chosen = tuple(item for index, item in enumerate(_capabilities(ctx)) if index in indexes)
-        compat.compactions(ctx).requested = RequestedCompaction(reason, focus, chosen or None, fallback)
+        compat.compactions(ctx).requested = RequestedCompaction(
+            reason, focus, chosen or None, fallback
+        )
     elif "compaction" in changes:
         compat.compactions(ctx).requested = None
-    if "effects" in changes:  # a TypeAdapter knows only the event classes that exist when it is created
+    if (
+        "effects" in changes
+    ):  # a TypeAdapter knows only the event classes that exist when it is created
         effects = TypeAdapter(UnitSideEffects).validate_python(changes["effects"])
         for pending in effects.enqueued:
             compat.enqueue(ctx, pending)
@@ -154,8 +206,12 @@ def _capabilities(ctx: RunContext[Any]) -> list[Any]:
 
 def note(ctx: RunContext[Any], what: object) -> None:
     """Record a message or event in the enclosing steps. An event that asks listeners for a decision is not replayed."""
-    for changes in (item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id):
+    for changes in (
+        item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id
+    ):
         if isinstance(what, PendingMessage):
             changes._effects.enqueued.append(what)
-        elif isinstance(what, CustomEvent) or (isinstance(what, CapabilityEvent) and what.event_dispatch != "immediate"):
+        elif isinstance(what, CustomEvent) or (
+            isinstance(what, CapabilityEvent) and what.event_dispatch != "immediate"
+        ):
             changes._effects.emitted.append(what)

@@ -50,7 +50,14 @@ PARTS = {
 }
 
 with RELEASE.checked(PARTS):
-    from pydantic_ai import ModelMessage, ModelResponse, RunContext, UserError, _usage_attribution, external_events
+    from pydantic_ai import (
+        ModelMessage,
+        ModelResponse,
+        RunContext,
+        UserError,
+        _usage_attribution,
+        external_events,
+    )
     from pydantic_ai._agent_graph import _OutputSubmitted
     from pydantic_ai._appended_messages import append_to_history
     from pydantic_ai._compaction_requests import RequestedCompaction as RequestedCompaction
@@ -77,7 +84,9 @@ ENGINE_SPEC = DurabilityEngineSpec(
     _records_unit_failures=True,
 )
 
-bare_handler: contextvars.ContextVar[Any] = contextvars.ContextVar("hawserdb handler")  # without the wrap hooks of capabilities
+bare_handler: contextvars.ContextVar[Any] = contextvars.ContextVar(
+    "hawserdb handler"
+)  # without the wrap hooks of capabilities
 _recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that wrap_history has made
 
 
@@ -135,7 +144,11 @@ def cancellation(ctx: RunContext[Any]) -> Any:
 def has_cancelled_itself(ctx: RunContext[Any]) -> bool:
     """Report whether the program has cancelled the agent. A token or a deadline of this process does not cancel a continued run."""
     state: Any = ctx._cancellation
-    return state.cancel_requested and not state.timed_out and not any(token.cancelled for token in state._tokens)
+    return (
+        state.cancel_requested
+        and not state.timed_out
+        and not any(token.cancelled for token in state._tokens)
+    )
 
 
 def compactions(ctx: RunContext[Any]) -> Any:
@@ -201,7 +214,9 @@ def watch_contexts(note: Callable[[RunContext[Any], object], None]) -> None:
     """Patch RunContext to report queued messages and events. Pydantic AI's own mechanism forbids the other changes."""
     queue, publish = RunContext._queue_pending, RunContext._publish_event
 
-    def queued(ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any) -> None:
+    def queued(
+        ctx: RunContext[Any], pending: PendingMessage, *, stacklevel: int = 2, **kwargs: Any
+    ) -> None:
         queue(ctx, pending, stacklevel=stacklevel + 1, **kwargs)
         note(ctx, pending)
 
@@ -228,9 +243,15 @@ class Phases(Protocol):
 def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> None:
     """Surround the hooks of each agent's root capability. Calls outside of an agent with HawserDurability pass through."""
     kind: Any = CombinedCapability
-    wrap, before, prepare = kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request
+    wrap, before, prepare = (
+        kind.wrap_model_request,
+        kind._before_model_request_step,
+        kind.prepare_model_request,
+    )
 
-    async def wrapped(self: Any, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> Any:
+    async def wrapped(
+        self: Any, ctx: RunContext[Any], *, request_context: Any, handler: Any
+    ) -> Any:
         token = bare_handler.set(handler if self is ctx.root_capability else bare_handler.get(None))
         try:
             return await wrap(self, ctx, request_context=request_context, handler=handler)
@@ -240,7 +261,9 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
     async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
         if self is not ctx.root_capability or not (request := request_of(ctx)):
             return await before(self, ctx, request_context, **kwargs)
-        if not resumes_suspended_response(request_context):  # Pydantic AI's own hook does this first
+        if not resumes_suspended_response(
+            request_context
+        ):  # Pydantic AI's own hook does this first
             request_context = deliver_asap_messages(ctx, request_context)
         if await request.begin(0, ctx):
             request_context = await before(self, ctx, request_context, **kwargs)
@@ -254,7 +277,9 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
             request.tracked.resume()
             await request.begin(1, ctx)
             prepared = await prepare(self, ctx, request_context)
-            if request_context.streaming:  # the code that reads the stream runs during the step, and again on replay
+            if (
+                request_context.streaming
+            ):  # the code that reads the stream runs during the step, and again on replay
                 request.tracked.suspend()
             return prepared
         return await prepare(self, ctx, request_context)
@@ -267,7 +292,11 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
 
         return resumed
 
-    kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = wrapped, first, second
+    kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = (
+        wrapped,
+        first,
+        second,
+    )
     kind.after_model_request, kind.on_model_request_error = (
         resuming(kind.after_model_request),
         resuming(kind.on_model_request_error),
@@ -276,15 +305,23 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
 
 def wrap_history(
     kind: type[AbstractCapability[Any]],
-    around: Callable[[Processor, RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]],
+    around: Callable[
+        [Processor, RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]
+    ],
 ) -> None:
     """Pass each call of a class's ``process_history`` to a function, because no hook surrounds that method."""
     process = kind.process_history
-    if process is AbstractCapability.process_history or process in _recording or get_durable_operation_marker(process):
+    if (
+        process is AbstractCapability.process_history
+        or process in _recording
+        or get_durable_operation_marker(process)
+    ):
         return
 
     @functools.wraps(process)
-    async def recorded(self: Any, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
+    async def recorded(
+        self: Any, ctx: RunContext[Any], messages: list[ModelMessage]
+    ) -> list[ModelMessage]:
         if type(self).process_history is not recorded:  # the method of a subclass is the step
             return await process(self, ctx, messages)
         return await around(functools.partial(process, self), ctx, messages)

@@ -39,7 +39,9 @@ RECORD = TypeAdapter(ConversationRecord)
 LABEL = "conversation"
 
 # Pydantic AI requests entries by id alone, always after it has read their conversation's record in the same task.
-_last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb conversation", default=None)
+_last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar(
+    "hawserdb conversation", default=None
+)
 
 
 class HawserConversationStore(ConversationStore):
@@ -58,12 +60,16 @@ class HawserConversationStore(ConversationStore):
     def _lines(self, conversation_id: str) -> Lines:
         return self._open[name_of(self._prefix, conversation_id)]
 
-    async def load(self, conversation_id: str, *, limit: int | None = None, scope: str | None = None) -> Conversation | None:
+    async def load(
+        self, conversation_id: str, *, limit: int | None = None, scope: str | None = None
+    ) -> Conversation | None:
         """Return a conversation, or None. In a coroutine workflow, outside of its steps, a replay gets the same revision."""
         with store_steps.recording():
             return await super().load(conversation_id, limit=limit, scope=scope)
 
-    async def save(self, conversation: Conversation | AgentRunResult[Any], *, scope: str | None = None) -> list[ConversationEntry]:
+    async def save(
+        self, conversation: Conversation | AgentRunResult[Any], *, scope: str | None = None
+    ) -> list[ConversationEntry]:
         """Save a conversation, and return its new entries. In a coroutine workflow, outside of its steps, it saves only once."""
         with store_steps.recording():
             return await super().save(conversation, scope=scope)
@@ -72,28 +78,46 @@ class HawserConversationStore(ConversationStore):
         """Return the record of a conversation, or None if it does not exist."""
         _last_read.set(conversation_id)
         lines = self._lines(conversation_id)
-        last = await store_steps.step(f"{self._prefix}/{conversation_id}: read", lambda: _call(lambda: (lines.read() or [])[-1:]))
+        last = await store_steps.step(
+            f"{self._prefix}/{conversation_id}: read",
+            lambda: _call(lambda: (lines.read() or [])[-1:]),
+        )
         return _record_in(last, conversation_id)
 
-    async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
+    async def read_records(
+        self, *, scope: str | None = None, limit: int | None = None
+    ) -> Sequence[ConversationRecord]:
         """Return the records of one scope or of all scopes, most recently saved first."""
-        records = await _call(lambda: [record for record in self._records() if scope in (None, record.scope)])
+        records = await _call(
+            lambda: [record for record in self._records() if scope in (None, record.scope)]
+        )
         return sorted(records, key=lambda record: record.updated_at, reverse=True)[:limit]
 
     def _records(self) -> Iterator[ConversationRecord]:
         for agent in self._db.agents(self._prefix):
-            if not agent.version or not agent.version.size or agent.name.count("/") != self._prefix.count("/") + 1:
+            if (
+                not agent.version
+                or not agent.version.size
+                or agent.name.count("/") != self._prefix.count("/") + 1
+            ):
                 continue
-            text = text_in(agent.version.labels, LABEL)  # empty if the record is too long for labels
+            text = text_in(
+                agent.version.labels, LABEL
+            )  # empty if the record is too long for labels
             record = _record_in([text.encode()] if text else self._open[agent.name].read())
-            if record and (own := id_in(self._prefix, agent.name, record.conversation_id)) is not None:
+            if (
+                record
+                and (own := id_in(self._prefix, agent.name, record.conversation_id)) is not None
+            ):
                 yield dataclasses.replace(record, conversation_id=own)
 
     async def read_entry(self, entry_id: str) -> ConversationEntry:
         """Return an entry. Unless this task has just read its conversation, all conversations are searched for it."""
         return (await self.read_history(entry_id, limit=1))[0]
 
-    async def read_history(self, head_id: str | None, *, limit: int | None = None) -> list[ConversationEntry]:
+    async def read_history(
+        self, head_id: str | None, *, limit: int | None = None
+    ) -> list[ConversationEntry]:
         """Return the entries up to ``head_id``, or the last ``limit`` of them."""
         if head_id is None or limit == 0:
             return []
@@ -104,12 +128,20 @@ class HawserConversationStore(ConversationStore):
         likely = _last_read.get()
         others = (record.conversation_id for record in self._records())
         for conversation_id in itertools.chain([] if likely is None else [likely], others):
-            if lines := list(itertools.islice(_back_from(head_id, self._lines(conversation_id).read() or []), limit)):
+            if lines := list(
+                itertools.islice(
+                    _back_from(head_id, self._lines(conversation_id).read() or []), limit
+                )
+            ):
                 return lines[::-1]
         raise KeyError(head_id)
 
     async def write_record(
-        self, record: ConversationRecord, *, new_entries: Sequence[ConversationEntry] = (), expected_revision: str | None
+        self,
+        record: ConversationRecord,
+        *,
+        new_entries: Sequence[ConversationEntry] = (),
+        expected_revision: str | None,
     ) -> None:
         """Save a record with its new entries atomically, if the stored record has ``expected_revision``."""
         added = [_entry_line(entry) for entry in new_entries]
@@ -127,16 +159,22 @@ class HawserConversationStore(ConversationStore):
         def write() -> None:
             lines = self._lines(record.conversation_id).read() or []
             stored = _record_in(lines)
-            if not (stored and (stored.revision == first.revision or (entries and entries[-1] in lines))):
+            if not (
+                stored and (stored.revision == first.revision or (entries and entries[-1] in lines))
+            ):
                 self._write(first, entries, expected_revision)
 
         await store_steps.step(f"{name}: write", lambda: _call(write))
         return compat.adopt_saved(record, new_entries, first, list(map(_entry_in, entries)))
 
-    def _write(self, record: ConversationRecord, added: list[bytes], expected_revision: str | None) -> None:
+    def _write(
+        self, record: ConversationRecord, added: list[bytes], expected_revision: str | None
+    ) -> None:
         parent = json.loads(added[0])["parent_id"] if added else record.head_id
 
-        def edit(stored: ConversationRecord | None, entries: list[bytes]) -> ConversationRecord | None:
+        def edit(
+            stored: ConversationRecord | None, entries: list[bytes]
+        ) -> ConversationRecord | None:
             if (stored.revision if stored else None) != expected_revision:
                 return None
             if parent is not None and not any(_back_from(parent, entries)):  # a fork
@@ -145,7 +183,11 @@ class HawserConversationStore(ConversationStore):
                 except KeyError:
                     return None
             entries += added
-            return dataclasses.replace(record, title=stored.title, metadata=stored.metadata) if stored else record
+            return (
+                dataclasses.replace(record, title=stored.title, metadata=stored.metadata)
+                if stored
+                else record
+            )
 
         self._change(record.conversation_id, edit)
 
@@ -168,7 +210,9 @@ class HawserConversationStore(ConversationStore):
         return await _call(self._change, conversation_id, edit)
 
     def _change(
-        self, conversation_id: str, edit: Callable[[ConversationRecord | None, list[bytes]], ConversationRecord | None]
+        self,
+        conversation_id: str,
+        edit: Callable[[ConversationRecord | None, list[bytes]], ConversationRecord | None],
     ) -> ConversationRecord:
         """Save the record that ``edit`` returns, with the entries that it has appended. If it returns None, raise a conflict."""
         text = ""
@@ -177,7 +221,11 @@ class HawserConversationStore(ConversationStore):
             nonlocal text
             entries = lines[:-1]
             record = edit(_record_in(lines, conversation_id), entries)
-            text = json.dumps(RECORD.dump_python(record, mode="json"), separators=(",", ":")) if record else ""
+            text = (
+                json.dumps(RECORD.dump_python(record, mode="json"), separators=(",", ":"))
+                if record
+                else ""
+            )
             return [*entries, text.encode()] if record else None
 
         self._lines(conversation_id).change(change, lambda: labels_of(LABEL, text))
@@ -189,16 +237,24 @@ class HawserConversationStore(ConversationStore):
         """Delete a conversation with all of its messages, if its record has ``expected_revision``."""
 
         def is_expected(lines: list[bytes]) -> bool:
-            return (stored := _record_in(lines)) is not None and stored.revision == expected_revision
+            return (
+                stored := _record_in(lines)
+            ) is not None and stored.revision == expected_revision
 
         if not await _call(lambda: self._lines(conversation_id).delete(is_expected)):
             raise ConversationConflict(conversation_id)
 
 
-def _record_in(lines: list[bytes] | None, conversation_id: str | None = None) -> ConversationRecord | None:
+def _record_in(
+    lines: list[bytes] | None, conversation_id: str | None = None
+) -> ConversationRecord | None:
     """Parse the record in the last line. ``conversation_id`` replaces the stored id, which in a copy names the original."""
     record = RECORD.validate_python(json.loads(lines[-1])) if lines else None
-    return dataclasses.replace(record, conversation_id=conversation_id) if record and conversation_id is not None else record
+    return (
+        dataclasses.replace(record, conversation_id=conversation_id)
+        if record and conversation_id is not None
+        else record
+    )
 
 
 def _entry_line(entry: ConversationEntry) -> bytes:

@@ -51,14 +51,27 @@ from .changes import Changes, note, replay
 from .request import Request, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
 
-RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a type parameter, the adapter supports images and files
+RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(
+    ToolReturn
+)  # without a type parameter, the adapter supports images and files
 # Bytes become base64, as for the model. Only a union can pass a config on to a dataclass.
-RECORDED: TypeAdapter[ToolReturn[Any] | None] = TypeAdapter(ToolReturn | None, config=ConfigDict(ser_json_bytes="base64"))
-ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # the errors that a tool may report to the model instead of a result
+RECORDED: TypeAdapter[ToolReturn[Any] | None] = TypeAdapter(
+    ToolReturn | None, config=ConfigDict(ser_json_bytes="base64")
+)
+ERRORS = {
+    "retry": ModelRetry,
+    "failed": ToolFailed,
+}  # the errors that a tool may report to the model instead of a result
 
-_steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
-_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # counts agent runs per replay
-_patching = threading.Lock()  # a worker starts runs on several threads, and a method that is wrapped twice records twice
+_steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar(
+    "hawserdb agent", default=None
+)
+_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = (
+    weakref.WeakKeyDictionary()
+)  # counts agent runs per replay
+_patching = (
+    threading.Lock()
+)  # a worker starts runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserDurability(compat._Durability):
@@ -75,10 +88,14 @@ class HawserDurability(compat._Durability):
 
     def __init__(self, run: AsyncRun | None = None, *, key: str = "", stream: bool = False) -> None:
         if not isinstance(run, AsyncRun | None):
-            raise TypeError(f"HawserDurability requires the run of an `async def` workflow, not a {type(run).__name__}")
+            raise TypeError(
+                f"HawserDurability requires the run of an `async def` workflow, not a {type(run).__name__}"
+            )
         super().__init__(name=key or "agent")
         self._run, self._key, self._stream = run, key, stream
-        self._counts: collections.Counter[Any] = collections.Counter()  # shared by all agents that get this capability with a run
+        self._counts: collections.Counter[Any] = (
+            collections.Counter()
+        )  # shared by all agents that get this capability with a run
         with _patching:
             compat.watch_contexts(note)
             compat.surround_hooks(request_of)
@@ -108,7 +125,9 @@ class HawserDurability(compat._Durability):
         assert run  # noqa: S101
         begun = _begun.setdefault(run.sync._execution.scope(), collections.Counter())
         begun[name] += 1
-        return Steps(self, run, f"{name} #{begun[name]}" if begun[name] > 1 else name, collections.Counter())
+        return Steps(
+            self, run, f"{name} #{begun[name]}" if begun[name] > 1 else name, collections.Counter()
+        )
 
     def _current(self) -> Steps:
         steps = _steps.get()
@@ -134,18 +153,26 @@ class HawserDurability(compat._Durability):
         finally:
             _steps.reset(token)
 
-    async def wrap_model_request(self, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> ModelResponse:
+    async def wrap_model_request(
+        self, ctx: RunContext[Any], *, request_context: Any, handler: Any
+    ) -> ModelResponse:
         """Return the recorded response, or call the model."""
         if not self.in_durable_context:
-            return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
-        return await Request(self._current(), ctx, request_context).answer(handler, stream=self._stream)
+            return await super().wrap_model_request(
+                ctx, request_context=request_context, handler=handler
+            )
+        return await Request(self._current(), ctx, request_context).answer(
+            handler, stream=self._stream
+        )
 
     @property
     def has_wrap_run_event_stream(self) -> bool:
         """Whether Pydantic AI must stream the model's responses."""
         return self._stream and self.in_durable_context
 
-    async def wrap_run_event_stream(self, ctx: RunContext[Any], *, stream: AsyncIterable[Any]) -> AsyncIterable[Any]:
+    async def wrap_run_event_stream(
+        self, ctx: RunContext[Any], *, stream: AsyncIterable[Any]
+    ) -> AsyncIterable[Any]:
         """Pass on the events of the agent, and write their text to the run's output stream."""
         steps = _steps.get()
         events: Any = super().wrap_run_event_stream(ctx, stream=stream)
@@ -154,7 +181,9 @@ class HawserDurability(compat._Durability):
                 if steps and steps.owner is self and (text := steps.text):
                     if isinstance(event, PartStartEvent) and isinstance(event.part, TextPart):
                         text.write(event.part.content)
-                    elif isinstance(event, PartDeltaEvent) and isinstance(event.delta, TextPartDelta):
+                    elif isinstance(event, PartDeltaEvent) and isinstance(
+                        event.delta, TextPartDelta
+                    ):
                         text.write(event.delta.content_delta)
                     elif isinstance(event, ModelResponseRejectedEvent):
                         text.replace("")
@@ -167,7 +196,13 @@ class HawserDurability(compat._Durability):
     prepare_model_request = before_model_request
 
     async def wrap_tool_execute(
-        self, ctx: RunContext[Any], *, call: ToolCallPart, tool_def: ToolDefinition, args: dict[str, Any], handler: Any
+        self,
+        ctx: RunContext[Any],
+        *,
+        call: ToolCallPart,
+        tool_def: ToolDefinition,
+        args: dict[str, Any],
+        handler: Any,
     ) -> Any:
         """Return the recorded result, or call the tool. Errors that the tool reports to the model are recorded too."""
         if not self.in_durable_context:
@@ -175,7 +210,10 @@ class HawserDurability(compat._Durability):
         steps = self._current()
         if ctx.tool_call_approved:  # perhaps by another capability
             await self._pass_deferral(ctx, call)
-        if call.tool_call_id not in steps.decided and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION:
+        if (
+            call.tool_call_id not in steps.decided
+            and Approvals(steps.run).recorded(_call_of(call)) is Recorded.QUESTION
+        ):
             steps.has_overruled = True
             if not ctx.tool_call_approved:
                 raise ApprovalRequired
@@ -187,7 +225,9 @@ class HawserDurability(compat._Durability):
             steps.deferred.add(call.tool_call_id)
             raise
 
-    async def _call_tool(self, ctx: RunContext[Any], call: ToolCallPart, tool: Callable[[], Awaitable[Any]]) -> Any:
+    async def _call_tool(
+        self, ctx: RunContext[Any], call: ToolCallPart, tool: Callable[[], Awaitable[Any]]
+    ) -> Any:
         raised: list[BaseException] = []
 
         async def run() -> Any:
@@ -246,7 +286,9 @@ class HawserDurability(compat._Durability):
     async def _pass_deferral(self, ctx: RunContext[Any], call: ToolCallPart) -> None:
         """Replay the step in which a tool has requested its approval, if another rule has deferred the call in this replay."""
         steps = self._current()
-        if call.tool_call_id in steps.deferred or not _is_deferral(Approvals(steps.run).next_record(_key_of(call)).get("result")):
+        if call.tool_call_id in steps.deferred or not _is_deferral(
+            Approvals(steps.run).next_record(_key_of(call)).get("result")
+        ):
             return
         steps.has_overruled = True
         steps.deferred.add(call.tool_call_id)
@@ -277,7 +319,10 @@ class _Backend(JournalCallableOperationBackend[None]):
     """Records the durable operations of capabilities as steps."""
 
     def __init__(self, durability: HawserDurability) -> None:
-        super().__init__(agent_name="", config=RoleBasedOperationConfig(model=None, event=None, capability=None, tool=None))
+        super().__init__(
+            agent_name="",
+            config=RoleBasedOperationConfig(model=None, event=None, capability=None, tool=None),
+        )
         self._durability = durability
 
     async def execute(
@@ -293,8 +338,14 @@ class _Backend(JournalCallableOperationBackend[None]):
             return await body()
 
         steps = self._durability._current()
-        call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # each parallel tool call has its own counter
-        kind = name.strip("_") if hasattr(operation_id, "capability_id") else type(operation_id).__name__.removesuffix("Id")
+        call = (
+            getattr(cache_key[-1], "tool_call_id", None) if cache_key else None
+        )  # each parallel tool call has its own counter
+        kind = (
+            name.strip("_")
+            if hasattr(operation_id, "capability_id")
+            else type(operation_id).__name__.removesuffix("Id")
+        )
         key = steps.next(f"{kind} {call}" if call else kind)
         if steps.run.sync._is_in_old_part():
             return await body()

@@ -22,7 +22,9 @@ def result_ids(messages: Sequence[ModelMessage]) -> list[str]:
 
 def asked_last(messages: Sequence[ModelMessage], asked: Container[str]) -> list[str]:
     """Return the ids of the last tool calls in the order of their results, if all approvals have the same kind of rule."""
-    response = next((message for message in reversed(messages) if isinstance(message, ModelResponse)), None)
+    response = next(
+        (message for message in reversed(messages) if isinstance(message, ModelResponse)), None
+    )
     calls = [call.tool_call_id for call in response.tool_calls] if response else []
     return sorted(calls, key=lambda call_id: call_id in asked)
 

@@ -27,7 +27,9 @@ from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
 
-_request: contextvars.ContextVar[Request | None] = contextvars.ContextVar("hawserdb request", default=None)
+_request: contextvars.ContextVar[Request | None] = contextvars.ContextVar(
+    "hawserdb request", default=None
+)
 
 
 class Request:
@@ -39,7 +41,9 @@ class Request:
         self._restore_order(request_context.messages)
         self._order = result_ids(request_context.messages)
         steps.begin_response()
-        self.asked = (without_instructions if ignores_instructions(steps.run.sync) else stable_parts)(request_context.messages)
+        self.asked = (
+            without_instructions if ignores_instructions(steps.run.sync) else stable_parts
+        )(request_context.messages)
         self.tracked = steps.tracked("a hook of a model request", ctx)
         self._phases: list[dict[str, Any]] = []
         self._begun = 0
@@ -75,7 +79,14 @@ class Request:
             text = self.steps.text = StepText() if stream else None
             outcome = await outcome_of(ask(), raised)
             if text:  # a hook may have changed or rejected the response
-                text.replace("".join(part.content for answer in answers for part in answer.parts if isinstance(part, TextPart)))
+                text.replace(
+                    "".join(
+                        part.content
+                        for answer in answers
+                        for part in answer.parts
+                        if isinstance(part, TextPart)
+                    )
+                )
             self.end_phase()
             if raised and (responses := compat.responses(self._context)):
                 outcome["rejected"] = ANSWER.dump_python(responses[-1], mode="json")
@@ -85,7 +96,9 @@ class Request:
 
         token = _request.set(self)
         try:
-            outcome, is_replayed = await self.steps.step(self.ctx, self.tracked, self._key, call, self.asked)
+            outcome, is_replayed = await self.steps.step(
+                self.ctx, self.tracked, self._key, call, self.asked
+            )
             if is_replayed:
                 return await self._replay(outcome)
         finally:
@@ -94,7 +107,10 @@ class Request:
         return answers[0]
 
     async def _replay(self, outcome: dict[str, Any]) -> ModelResponse:
-        self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])  # 0.1.0 recorded only the response
+        self._recorded, self._phases = (
+            outcome,
+            outcome.get("phases", [{}, {}]),
+        )  # 0.1.0 recorded only the response
         if self._phases:
             try:
                 await compat.bare_handler.get()(self._context)
@@ -132,7 +148,9 @@ def request_of(ctx: RunContext[Any]) -> Request | None:
     return request if request and request.ctx.run_id == ctx.run_id else None
 
 
-async def record_history(process: compat.Processor, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
+async def record_history(
+    process: compat.Processor, ctx: RunContext[Any], messages: list[ModelMessage]
+) -> list[ModelMessage]:
     """Call a capability's ``process_history`` as a step, so that an interrupted request keeps its summary."""
     if not (request := request_of(ctx)):
         return await process(ctx, messages)
@@ -144,7 +162,9 @@ async def record_history(process: compat.Processor, ctx: RunContext[Any], messag
         return {"messages": history.difference(processed), **changes.end()}
 
     steps, tracked = request.steps, request.steps.tracked("a history processor", ctx)
-    outcome, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
+    outcome, is_replayed = await steps.step(
+        ctx, tracked, steps.next("history"), call, request.asked, Policy()
+    )
     if is_replayed:
         await replay(ctx, outcome)
     return History.restore(ctx, messages, outcome["messages"]) if is_replayed else processed

@@ -33,7 +33,9 @@ class _Unfinished(BaseException):
     """Ends a step without recording an outcome; ``__cause__`` is the reason. A replay makes the call again."""
 
 
-async def outcome_of(call: Awaitable[dict[str, Any]], raised: list[BaseException]) -> dict[str, Any]:
+async def outcome_of(
+    call: Awaitable[dict[str, Any]], raised: list[BaseException]
+) -> dict[str, Any]:
     """Return the result of a call. An error after which the agent continues becomes a result, and is added to ``raised``."""
     try:
         return await call
@@ -57,12 +59,18 @@ class Steps:
     name: str
     counts: collections.Counter[tuple[str, str]]
     deps: Any = None  # for steps that get no RunContext
-    text: StepText | None = None  # of the latest model request, if that request streams and is not replayed
+    text: StepText | None = (
+        None  # of the latest model request, if that request streams and is not replayed
+    )
     # The ids of the calls in the latest response:
-    deferred: set[str] = dataclasses.field(default_factory=set)  # their steps have raised ApprovalRequired
+    deferred: set[str] = dataclasses.field(
+        default_factory=set
+    )  # their steps have raised ApprovalRequired
     decided: set[str] = dataclasses.field(default_factory=set)  # they have needed an approval
     asked: set[str] = dataclasses.field(default_factory=set)  # they have a question
-    has_overruled: bool = False  # the journal has taken precedence over the approval rule of such a call
+    has_overruled: bool = (
+        False  # the journal has taken precedence over the approval rule of such a call
+    )
 
     def begin_response(self) -> None:
         """Forget the approvals of the previous response."""
@@ -110,7 +118,9 @@ class Steps:
             return {"cancelled": True} if compat.has_cancelled_itself(ctx) else result
 
         step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
-        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the caller may no longer await the step
+        step.add_done_callback(
+            lambda _: step.cancelled() or step.exception()
+        )  # the caller may no longer await the step
         try:
             outcome = await asyncio.shield(step)
         except _Unfinished as unfinished:
@@ -118,7 +128,9 @@ class Steps:
         except asyncio.CancelledError:
             is_given_up = not ctx.tool_call_id or compat.cancellation(ctx).cancel_requested
             (working[-1] if working and is_given_up else step).cancel()
-            with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow continues
+            with anyio.CancelScope(
+                shield=True
+            ):  # so that the step is recorded before the workflow continues
                 await asyncio.wait([step])
             raise
         if outcome.get("cancelled"):

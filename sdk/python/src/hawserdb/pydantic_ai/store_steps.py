@@ -21,14 +21,19 @@ FORMAT = 4  # the first run format with these steps
 
 T = TypeVar("T")
 
-_run: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb conversation run", default=None)
+_run: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar(
+    "hawserdb conversation run", default=None
+)
 _counts: weakref.WeakKeyDictionary[AsyncRun, collections.Counter[str]] = weakref.WeakKeyDictionary()
 
 
 def recording() -> contextlib.AbstractContextManager[None]:
     """Return a block in which :func:`step` records, if the caller is a coroutine workflow outside of its steps."""
     run = current.get()
-    return setting(_run, run if run and not inside.get() and run.sync._execution.journal.format >= FORMAT else None)
+    return setting(
+        _run,
+        run if run and not inside.get() and run.sync._execution.journal.format >= FORMAT else None,
+    )
 
 
 def is_recording() -> bool:

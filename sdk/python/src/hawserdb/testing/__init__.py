@@ -68,7 +68,10 @@ def server(nodes: int = 1, *, test_clock: bool = False) -> Iterator[Server]:
         ):
             pids = _await_ready(dev)
             if pids is not None:
-                with Server(",".join(f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes)), pids) as client:
+                with Server(
+                    ",".join(f"http://127.0.0.1:{base + PORTS + STEP * i}" for i in range(nodes)),
+                    pids,
+                ) as client:
                     yield client
                 return
             log.seek(0)
@@ -94,7 +97,9 @@ def _free_base(nodes: int) -> int:
 
 @contextlib.contextmanager
 def _running(command: list[str], log: object) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log, text=True, start_new_session=True) as process:  # type: ignore[call-overload]  # noqa: S603
+    with subprocess.Popen(  # noqa: S603
+        command, stdout=subprocess.PIPE, stderr=log, text=True, start_new_session=True
+    ) as process:  # type: ignore[call-overload]  # noqa: RUF100, S603
         try:
             yield process
         finally:

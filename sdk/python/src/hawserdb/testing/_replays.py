@@ -23,7 +23,9 @@ Reached = dict[str, list[tuple[str, str]]]
 class ForcedReplay:
     """Stops one execution after its first new outcome. Stopping could change a race, so parallel steps end first."""
 
-    def __init__(self, execution: Execution, expected: Reached, report: Callable[[str], object]) -> None:
+    def __init__(
+        self, execution: Execution, expected: Reached, report: Callable[[str], object]
+    ) -> None:
         self._execution, self._expected, self._report = execution, expected, report
         self.reached: Reached = {"": []}
         self.is_forced = False
@@ -34,12 +36,24 @@ class ForcedReplay:
 
     def _intercept(self, step: Step | Scope, event: events.Event, found: Commands) -> Commands:
         execution = self._execution
-        self._started |= {one.key: one for one, command in found if isinstance(one, Step) and isinstance(command, commands.Start)}
-        if isinstance(step, Scope) or step.scope.outer.startswith(CLEANUP) or execution.closed.done():
+        self._started |= {
+            one.key: one
+            for one, command in found
+            if isinstance(one, Step) and isinstance(command, commands.Start)
+        }
+        if (
+            isinstance(step, Scope)
+            or step.scope.outer.startswith(CLEANUP)
+            or execution.closed.done()
+        ):
             return found
         if isinstance(event, events.Reached) and not step.op.is_side:
             self._compare(step)
-        elif isinstance(event, events.Left) and self._started.pop(step.key, None) is step and self._may_stop_after(step):
+        elif (
+            isinstance(event, events.Left)
+            and self._started.pop(step.key, None) is step
+            and self._may_stop_after(step)
+        ):
             self.is_forced = execution.is_to_replay = True
             with contextlib.suppress(Stopped):
                 execution.stop()
@@ -48,22 +62,34 @@ class ForcedReplay:
     def _may_stop_after(self, step: Step) -> bool:
         """Report whether a step has an outcome, and each running operation is a receive or a repeatable step around it."""
         return has_outcome(step.record) and all(
-            other and (other.op.kind is Kind.RECEIVE or (step.key.startswith(f"{other.key} / ") and not other.op.once))
+            other
+            and (
+                other.op.kind is Kind.RECEIVE
+                or (step.key.startswith(f"{other.key} / ") and not other.op.once)
+            )
             for other in map(self._started.get, self._execution.running)
         )
 
     def _compare(self, step: Step) -> None:
         outer, op = step.scope.outer, step.op
-        if self._scopes.setdefault(outer, step.scope) is not step.scope:  # a retry of the outer step
+        if (
+            self._scopes.setdefault(outer, step.scope) is not step.scope
+        ):  # a retry of the outer step
             self._scopes[outer], self.reached[outer], self._expected[outer] = step.scope, [], []
         reached, expected = self.reached.setdefault(outer, []), self._expected.get(outer, [])
         if len(reached) < len(expected) and expected[len(reached)] != (op.name, op.args):
             name = expected[len(reached)][0]
-            self._fail(f"passes other arguments to {name!r}" if name == op.name else f"reaches {op.name!r} instead of {name!r}")
+            self._fail(
+                f"passes other arguments to {name!r}"
+                if name == op.name
+                else f"reaches {op.name!r} instead of {name!r}"
+            )
         reached.append((op.name, op.args))
 
     def _compare_end(self, _: object) -> None:
-        if self._execution.has_ended and (rest := self._expected.get("", [])[len(self.reached[""]) :]):
+        if self._execution.has_ended and (
+            rest := self._expected.get("", [])[len(self.reached[""]) :]
+        ):
             self._fail(f"ends before {rest[0][0]!r}")
 
     def _fail(self, difference: str) -> None:

@@ -26,8 +26,12 @@ NEAR = 60.0  # seconds; a test waits in real time for a timeout that ends a rece
 class KitWorker(Worker):
     """Starts at once, and suspends each run as soon as that run only waits."""
 
-    def __init__(self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, *, replay_always: bool) -> None:
-        super().__init__(hawser, {one.full_name: one for one in workflows}, threads, TTL, grace=GRACE)
+    def __init__(
+        self, hawser: Hawser, workflows: Sequence[AnyWorkflow], threads: int, *, replay_always: bool
+    ) -> None:
+        super().__init__(
+            hawser, {one.full_name: one for one in workflows}, threads, TTL, grace=GRACE
+        )
         self.topics = {name for one in workflows for name in one._names}
         self.executions = 0
         self.differences: list[str] = []
@@ -36,7 +40,9 @@ class KitWorker(Worker):
         """For each execution under a rate, its start and the rate's interval."""
         self._replay_always, self._replays = replay_always, dict[str, ForcedReplay]()
         self.on_begin = self._prepare
-        for timer in self._timers:  # a series counts from its first check, so that must precede every advance
+        for timer in (
+            self._timers
+        ):  # a series counts from its first check, so that must precede every advance
             timer.check()
         self.ended = in_thread(self.run)
 
@@ -48,15 +54,23 @@ class KitWorker(Worker):
             self.rates.append((self._clock(), millis / starts / 1000))
         if self._replay_always:
             last = self._replays.get(execution.id)
-            expected = last.reached if last and last.is_forced and not execution.journal.needs_cleanup else {}
+            expected = (
+                last.reached
+                if last and last.is_forced and not execution.journal.needs_cleanup
+                else {}
+            )
             self._replays[execution.id] = ForcedReplay(execution, expected, self.differences.append)
 
     def pauses(self) -> list[float | None]:
         """Return for each run in this worker the time at which it continues, or None if it is busy."""
         for timer in self._timers:
-            if timer.series.is_waiting:  # the test may have cancelled the run that the series waits for
+            if (
+                timer.series.is_waiting
+            ):  # the test may have cancelled the run that the series waits for
                 timer.continue_backlog()
-        return [_paused_until(job.execution) if job.execution else None for job in self._capacity.jobs()]
+        return [
+            _paused_until(job.execution) if job.execution else None for job in self._capacity.jobs()
+        ]
 
 
 def _paused_until(execution: Execution) -> float | None:
@@ -78,8 +92,12 @@ def _paused_until(execution: Execution) -> float | None:
     has_waits = any(pause.wait for pause in pauses.values())
     left = due - execution.clock()
     if not outer:
-        return due if 0 < left <= SHORT and not (has_waits or execution.timers.has_pending()) else None
-    if has_waits and (_next_timeout(execution) < min(left, NEAR) or _may_continue(execution, pauses)):
+        return (
+            due if 0 < left <= SHORT and not (has_waits or execution.timers.has_pending()) else None
+        )
+    if has_waits and (
+        _next_timeout(execution) < min(left, NEAR) or _may_continue(execution, pauses)
+    ):
         return None
     return due if left > 0 else None
 
@@ -88,14 +106,18 @@ def _next_timeout(execution: Execution) -> float:
     """Return the seconds until a step or an asyncio timeout of an execution expires. Both count real time."""
     with execution.lock:
         steps = [attempt.due - execution.now() for attempt in execution.attempts]
-    timers = [timer.due - execution.timers.now() for timer in execution.timers._timers if timer.is_pending]
+    timers = [
+        timer.due - execution.timers.now() for timer in execution.timers._timers if timer.is_pending
+    ]
     return min([*steps, *timers], default=math.inf)
 
 
 def _may_continue(execution: Execution, pauses: dict[str, Pause]) -> bool:
     """Report whether a message or the end of a child may end one of an execution's pauses, or has ended one."""
     journal, own = execution.journal, execution.journal.claim.own
-    unread = own._db.call("GET", "messages/" + own.name, query={"after": journal.last_message}).json()["messages"]
+    unread = own._db.call(
+        "GET", "messages/" + own.name, query={"after": journal.last_message}
+    ).json()["messages"]
     if unread and not journal.is_buffer_full:
         return True
     with journal.changing:

@@ -20,7 +20,9 @@ from .workflows import Kit
 @pytest.fixture
 def hawser(monkeypatch: pytest.MonkeyPatch) -> Iterator[Kit]:
     """Start a node with a test clock, and make it the default of new clients. A clock never goes back, so tests share no node."""
-    for name in [name for name in os.environ if name.startswith("HAWSER_") and name != "HAWSER_BINARY"]:
+    for name in [
+        name for name in os.environ if name.startswith("HAWSER_") and name != "HAWSER_BINARY"
+    ]:
         monkeypatch.delenv(name)  # the settings of a real cluster
     with server(test_clock=True) as node:
         monkeypatch.setenv("HAWSER_URL", node.url)

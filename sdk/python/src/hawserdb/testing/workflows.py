@@ -61,7 +61,12 @@ class Kit(Hawser):
     def _note_ambiguity(self, warning: str) -> None:
         self._ambiguities.append(warning)
 
-    def worker(self, *workflows: types.ModuleType | AnyWorkflow, threads: int = 8, replay_always: bool = False) -> None:
+    def worker(
+        self,
+        *workflows: types.ModuleType | AnyWorkflow,
+        threads: int = 8,
+        replay_always: bool = False,
+    ) -> None:
         """Start a worker in this process, where the test's mocks apply. It stops at the end of the test.
 
         Args:
@@ -76,7 +81,9 @@ class Kit(Hawser):
         for given in workflows:
             items = vars(given).values() if isinstance(given, types.ModuleType) else [given]
             if not (own := [item for item in items if isinstance(item, WorkflowFunction)]):
-                raise Invalid(f"{given!r} is neither a workflow nor an imported module with a workflow")
+                raise Invalid(
+                    f"{given!r} is neither a workflow nor an imported module with a workflow"
+                )
             found += own
         if not found or threads < 1:
             raise Invalid("a worker needs at least one workflow and one thread")
@@ -96,11 +103,18 @@ class Kit(Hawser):
         Raises:
             Invalid: The duration is negative or not finite.
         """
-        seconds, deadline = duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration, now() + timeout
+        seconds, deadline = (
+            duration.total_seconds() if isinstance(duration, datetime.timedelta) else duration,
+            now() + timeout,
+        )
         if not (isinstance(seconds, int | float) and 0 <= seconds < math.inf):
-            raise Invalid(f"the duration must be seconds or a timedelta, finite and not negative, not {duration!r}")
+            raise Invalid(
+                f"the duration must be seconds or a timedelta, finite and not negative, not {duration!r}"
+            )
         due = self._settle(deadline)
-        while seconds > 0:  # only the jumps count, because the clock also runs while the workers work
+        while (
+            seconds > 0
+        ):  # only the jumps count, because the clock also runs while the workers work
             seconds -= self._jump(min(due - self._clock(), seconds))
             due = self._settle(deadline)
 
@@ -118,7 +132,9 @@ class Kit(Hawser):
             if inspection.status(run_id, hawser=self).state in ("done", "failed", "cancelled"):
                 return cast("R", inspection.result(run_id, hawser=self))
             if due == math.inf:
-                raise AssertionError(f"run {run_id!r} cannot end without an answer, a message or a worker:{self._statuses()}")
+                raise AssertionError(
+                    f"run {run_id!r} cannot end without an answer, a message or a worker:{self._statuses()}"
+                )
             self._jump(due - self._clock())
 
     def _jump(self, seconds: float) -> float:
@@ -132,13 +148,17 @@ class Kit(Hawser):
         while now() < deadline:
             if idle := self._idle_state():
                 _, pauses, is_limited = idle
-                due = min([*pauses, self._next_wake(), self._next_start() if is_limited else math.inf])
+                due = min(
+                    [*pauses, self._next_wake(), self._next_start() if is_limited else math.inf]
+                )
                 if self._idle_state() == idle and due > self._clock():
                     self._raise_difference()
                     return due
             self._raise_difference()
             threading.Event().wait(POLL)  # the test may have replaced time.sleep
-        raise TimeoutError(f"the workers are still busy at the end of the timeout:{self._statuses()}")
+        raise TimeoutError(
+            f"the workers are still busy at the end of the timeout:{self._statuses()}"
+        )
 
     def _idle_state(self) -> tuple[int, list[float], bool] | None:
         """Return the number of executions so far, the ends of the pauses, and whether a limit holds a run back; or None if busy."""
@@ -160,7 +180,11 @@ class Kit(Hawser):
         times = [math.inf]
         for found in self.agents(PREFIX[:-1]):
             labels = found.version.labels if found.version else {}
-            if self._has_worker(labels.get(WORKFLOW)) and 0 < wake_of(labels) < math.inf and not found.owner:
+            if (
+                self._has_worker(labels.get(WORKFLOW))
+                and 0 < wake_of(labels) < math.inf
+                and not found.owner
+            ):
                 waits = self.agent(found.name).load().get("waits")
                 times.append(waits.get("until", math.inf) if waits else wake_of(labels))
             elif self._has_worker(labels.get(TOPIC)) and WAKE in labels:
@@ -171,14 +195,21 @@ class Kit(Hawser):
         """Return the next time at which a rate may allow a start. The node does not report that time."""
         rates, moment = [rate for worker in self._workers for rate in worker.rates], self._clock()
         after_retry = moment + min((interval for _, interval in rates), default=math.inf)
-        return min((began + interval for began, interval in rates if began + interval > moment), default=after_retry)
+        return min(
+            (began + interval for began, interval in rates if began + interval > moment),
+            default=after_retry,
+        )
 
     def _statuses(self) -> str:
-        return "".join(f"\n{status}" for status in itertools.islice(inspection.list(hawser=self), MAX_SHOWN))
+        return "".join(
+            f"\n{status}" for status in itertools.islice(inspection.list(hawser=self), MAX_SHOWN)
+        )
 
     def _raise_difference(self) -> None:
         """Raise the first difference of a test, once."""
-        found = [text for worker in self._workers for text in worker.differences] + self._ambiguities
+        found = [
+            text for worker in self._workers for text in worker.differences
+        ] + self._ambiguities
         if found and not self._has_raised:
             self._has_raised = True
             raise AssertionError(found[0])

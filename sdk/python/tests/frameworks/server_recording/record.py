@@ -28,7 +28,10 @@ ARCHIVE = "server.tar.xz"
 DATA = "langgraph.hawser"
 FILES = ("project.py", DATA, "calls.txt", "answers.json")
 CONFIG = {
-    "graphs": {name: f"./project.py:{name}" for name in ("chat", "approval", "nested_approval", "memory", "notes")},
+    "graphs": {
+        name: f"./project.py:{name}"
+        for name in ("chat", "approval", "nested_approval", "memory", "notes")
+    },
     "auth": {"path": "./project.py:auth"},
 }
 
@@ -42,7 +45,9 @@ def stop_node(folder):
 
     def has_exited():
         try:
-            return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
+            return (
+                pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
+            )
         except (FileNotFoundError, ProcessLookupError):
             return True
 
@@ -76,17 +81,29 @@ def fill(ada, bob):
     ada.store.put_item(("settings",), "theme", {"colour": "dark"})
     ids["assistant"] = ada.assistants.create("chat", name="first")["assistant_id"]
     ada.assistants.update(ids["assistant"], name="second")
-    ids["disabled cron"] = ada.crons.create("chat", schedule="0 9 * * 1", input=say("weekly"), enabled=False)["cron_id"]
+    ids["disabled cron"] = ada.crons.create(
+        "chat", schedule="0 9 * * 1", input=say("weekly"), enabled=False
+    )["cron_id"]
     return ids
 
 
 def read(server, ids):
     """Return the responses to reads as the user ada, by path."""
     threads = ("finished", "failed", "question", "nested question", "breakpoint", "memory")
-    paths = [f"/threads/{ids[name]}{part}" for name in threads for part in ("", "/state", "/history", "/runs")]
+    paths = [
+        f"/threads/{ids[name]}{part}"
+        for name in threads
+        for part in ("", "/state", "/history", "/runs")
+    ]
     paths += [f"/assistants/{ids['assistant']}", f"/runs/crons/{ids['disabled cron']}"]
-    paths += ["/store/items?namespace=settings&key=theme", "/store/items?namespace=memories&key=tea"]
-    return {path: server.http.get(path, headers={"authorization": "ada"}).raise_for_status().json() for path in paths}
+    paths += [
+        "/store/items?namespace=settings&key=theme",
+        "/store/items?namespace=memories&key=tea",
+    ]
+    return {
+        path: server.http.get(path, headers={"authorization": "ada"}).raise_for_status().json()
+        for path in paths
+    }
 
 
 def start_work(ada, folder):
@@ -97,7 +114,9 @@ def start_work(ada, folder):
     ids["open run"] = ada.runs.create(thread, "chat", input=say("held"))["run_id"]
     ids["queued run"] = ada.runs.create(thread, "chat", input=say("queued"))["run_id"]
     until(lambda: "reply held" in calls(folder))
-    ids["cron"] = ada.crons.create_for_thread(cron_thread, "memory", schedule="* * * * *", input=say("cron"))["cron_id"]
+    ids["cron"] = ada.crons.create_for_thread(
+        cron_thread, "memory", schedule="* * * * *", input=say("cron")
+    )["cron_id"]
     return ids
 
 
@@ -113,7 +132,11 @@ def record(folder):
 
 
 def anonymous(member):
-    return member.replace(uid=0, gid=0, uname="", gname="", deep=False) if "node.log" not in member.name else None
+    return (
+        member.replace(uid=0, gid=0, uname="", gname="", deep=False)
+        if "node.log" not in member.name
+        else None
+    )
 
 
 def main(target):

@@ -36,7 +36,9 @@ OPTIONAL = {
     "auto",
 }
 BUDGETS = (0, 500, 1000)  # every amount is between the first and the last
-LIST_AMOUNT = 500  # the rule "list" asks about all calls of its tool while the budget is below this amount
+LIST_AMOUNT = (
+    500  # the rule "list" asks about all calls of its tool while the budget is below this amount
+)
 
 # A rule "always" asks about every call, and the other rules ask about amounts above the budget.
 RULES = {
@@ -66,7 +68,10 @@ def shop_sync(run, script):
 
 def sources(plan: Plan) -> dict[str, str]:
     text = APP + SYNC_APP if plan["framework"] == "langchain" else APP
-    return {f"v{n}/app.py": text.format(framework=plan["framework"], rules=rules) for n, rules in enumerate(plan["versions"])}
+    return {
+        f"v{n}/app.py": text.format(framework=plan["framework"], rules=rules)
+        for n, rules in enumerate(plan["versions"])
+    }
 
 
 def generate(rng: random.Random) -> Plan:
@@ -80,7 +85,11 @@ def generate(rng: random.Random) -> Plan:
 
 
 def _version(rng: random.Random, framework: str, density: float) -> dict[str, Any]:
-    rules: dict[str, Any] = {tool: rng.choice(RULES[framework]) for tool in ("refund", "transfer") if rng.random() < density}
+    rules: dict[str, Any] = {
+        tool: rng.choice(RULES[framework])
+        for tool in ("refund", "transfer")
+        if rng.random() < density
+    }
     if rng.random() < 0.3:
         rules["delegate"] = "always"
     if framework != "langchain" and density < 0.9 and rng.random() < 0.2:
@@ -91,8 +100,14 @@ def _version(rng: random.Random, framework: str, density: float) -> dict[str, An
 def _run(rng: random.Random, framework: str) -> dict[str, Any]:
     shape = rng.choice(["plain", "plain", "nested", "twice"])
     kills = rng.choice([0, 0, 0.25])
-    script: dict[str, Any] = {"turns": _turns(rng, itertools.count(1), kills, is_nested=shape == "nested")}
-    features = {"stream": 0.3, "handoff": 0.3 * (framework == "openai"), "sync": 0.5 * (framework == "langchain")}
+    script: dict[str, Any] = {
+        "turns": _turns(rng, itertools.count(1), kills, is_nested=shape == "nested")
+    }
+    features = {
+        "stream": 0.3,
+        "handoff": 0.3 * (framework == "openai"),
+        "sync": 0.5 * (framework == "langchain"),
+    }
     script |= {name: True for name, share in features.items() if rng.random() < share}
     if shape == "twice":  # the second conversation reuses the ids and arguments of the first
         script["twice"] = True
@@ -103,13 +118,24 @@ def _run(rng: random.Random, framework: str) -> dict[str, Any]:
     return {"script": script, "start": _change(rng) if rng.random() < 0.3 else {}, "stops": stops}
 
 
-def _turns(rng: random.Random, numbers: Iterator[int], kills: float, *, is_nested: bool) -> list[list[dict[str, Any]]]:
+def _turns(
+    rng: random.Random, numbers: Iterator[int], kills: float, *, is_nested: bool
+) -> list[list[dict[str, Any]]]:
     def call() -> dict[str, Any]:
         number = next(numbers)
-        made: dict[str, Any] = {"id": f"c{number}", "answers": [rng.choice(["yes", "no"]) for _ in range(2)]}
+        made: dict[str, Any] = {
+            "id": f"c{number}",
+            "answers": [rng.choice(["yes", "no"]) for _ in range(2)],
+        }
         if is_nested and rng.random() < 0.4:
-            return made | {"tool": "delegate", "turns": _turns(rng, numbers, kills, is_nested=False)}
-        made |= {"tool": rng.choice(["refund", "transfer"]), "amount": rng.choice([100, 600]) + number}
+            return made | {
+                "tool": "delegate",
+                "turns": _turns(rng, numbers, kills, is_nested=False),
+            }
+        made |= {
+            "tool": rng.choice(["refund", "transfer"]),
+            "amount": rng.choice([100, 600]) + number,
+        }
         return made | ({"kill": True} if rng.random() < kills else {})
 
     return [[call() for _ in range(rng.choice([1, 2, 3]))] for _ in range(rng.choice([1, 1, 2]))]

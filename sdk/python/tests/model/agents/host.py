@@ -27,7 +27,10 @@ def work(version: int, ttl: int) -> None:
 
 
 def converse_plainly(agent: ModuleType, script: dict[str, Any]) -> None:
-    outputs = [asyncio.run(agent.converse_plainly(script, prompt)) for prompt in scripted.prompts(script).values()]
+    outputs = [
+        asyncio.run(agent.converse_plainly(script, prompt))
+        for prompt in scripted.prompts(script).values()
+    ]
     clients.send({"kind": "outputs", "outputs": outputs})
 
 
@@ -39,7 +42,9 @@ def main(framework: str) -> None:
             clients.send({"kind": "exited", "status": os.waitpid(pid, 0)[1]})
             continue
         try:
-            work(order["version"], order["ttl"]) if "version" in order else converse_plainly(agent, order["script"])
+            work(order["version"], order["ttl"]) if "version" in order else converse_plainly(
+                agent, order["script"]
+            )
         except BaseException:
             traceback.print_exc()
             os._exit(1)

@@ -29,7 +29,11 @@ class Model(ScriptedModel):
     def _output(self, items: Any) -> list[Any]:
         results = {item["call_id"]: _text_of(item["output"]) for item in items if "output" in item}
         response = scripted.respond(items[0]["content"], results)
-        return [assistant_message(response)] if isinstance(response, str) else [*map(self._item, response)]
+        return (
+            [assistant_message(response)]
+            if isinstance(response, str)
+            else [*map(self._item, response)]
+        )
 
     def _item(self, call: scripted.Call) -> Any:
         if call.tool != "transfer" or self._kind in ("function", "mcp"):
@@ -39,14 +43,21 @@ class Model(ScriptedModel):
             fields = {"type": "shell_call", "action": {"commands": [amount]}, "status": "completed"}
         else:
             fields = {"type": "custom_tool_call", "name": "transfer", "input": amount}
-        return construct_type(type_=TResponseOutputItem, value={**fields, "id": call.id, "call_id": call.id})
+        return construct_type(
+            type_=TResponseOutputItem, value={**fields, "id": call.id, "call_id": call.id}
+        )
 
     async def get_response(self, system_instructions, input, *args, **kwargs):  # noqa: A002
         return agents.ModelResponse(self._output(input), agents.Usage(), None)
 
     async def stream_response(self, system_instructions, input, *args, **kwargs):  # noqa: A002
-        response = {"id": "response", "output": [item.model_dump(exclude_unset=True) for item in self._output(input)]}
-        yield construct_type(type_=TResponseStreamEvent, value={"type": "response.completed", "response": response})
+        response = {
+            "id": "response",
+            "output": [item.model_dump(exclude_unset=True) for item in self._output(input)],
+        }
+        yield construct_type(
+            type_=TResponseStreamEvent, value={"type": "response.completed", "response": response}
+        )
 
 
 def _text_of(output: Any) -> str:
@@ -62,48 +73,84 @@ class Bank(MCPServer):
     cleanup = list_prompts = get_prompt = connect
 
     async def list_tools(self, *_: Any) -> list[Tool]:
-        return [Tool(name="transfer", input_schema={"type": "object", "properties": {"amount": {"type": "integer"}}})]
+        return [
+            Tool(
+                name="transfer",
+                input_schema={"type": "object", "properties": {"amount": {"type": "integer"}}},
+            )
+        ]
 
     async def call_tool(self, tool_name: str, arguments: Any, *_: Any, **__: Any) -> CallToolResult:
-        return CallToolResult(content=[TextContent(type="text", text=scripted.pay(arguments["amount"]))])
+        return CallToolResult(
+            content=[TextContent(type="text", text=scripted.pay(arguments["amount"]))]
+        )
 
 
 def _rule(rules: dict[str, Any] | None, tool: str) -> Any:
     async def is_large(context: Any, arguments: Any, call_id: str) -> bool:
-        amount = arguments["amount"] if isinstance(arguments, dict) else getattr(arguments, "commands", [arguments])[0]
+        amount = (
+            arguments["amount"]
+            if isinstance(arguments, dict)
+            else getattr(arguments, "commands", [arguments])[0]
+        )
         return scripted.exceeds_budget(amount)
 
     async def was_asked(context: Any, arguments: Any, call_id: str) -> bool:
         return scripted.was_asked(call_id)
 
-    return was_asked if rules is None else {"always": True, "function": is_large, None: False}[rules.get(tool)]
+    return (
+        was_asked
+        if rules is None
+        else {"always": True, "function": is_large, None: False}[rules.get(tool)]
+    )
 
 
-def _agent(rules: dict[str, Any] | None, script: dict[str, Any], name: str = "clerk") -> agents.Agent[Any]:
+def _agent(
+    rules: dict[str, Any] | None, script: dict[str, Any], name: str = "clerk"
+) -> agents.Agent[Any]:
     def pay(amount: int) -> str:
         return scripted.pay(amount)
 
     kind, rule = script["kinds"]["transfer"], _rule(rules, "transfer")
     on_approval = (lambda *_: {"approve": True}) if rules and rules.get("auto") else None
     agent = agents.Agent(name=name, model=Model(kind))
-    agent.tools.append(agents.function_tool(pay, name_override="refund", needs_approval=_rule(rules, "refund")))
+    agent.tools.append(
+        agents.function_tool(pay, name_override="refund", needs_approval=_rule(rules, "refund"))
+    )
     if kind == "function":
         agent.tools.append(agents.function_tool(pay, name_override="transfer", needs_approval=rule))
     elif kind == "shell":
         agent.tools.append(
-            agents.ShellTool(lambda call: pay(call.data.action.commands[0]), needs_approval=rule, on_approval=on_approval)
+            agents.ShellTool(
+                lambda call: pay(call.data.action.commands[0]),
+                needs_approval=rule,
+                on_approval=on_approval,
+            )
         )
     elif kind == "custom":
         agent.tools.append(
-            agents.CustomTool("transfer", "Pay.", lambda _, text: pay(text), needs_approval=rule, on_approval=on_approval)
+            agents.CustomTool(
+                "transfer",
+                "Pay.",
+                lambda _, text: pay(text),
+                needs_approval=rule,
+                on_approval=on_approval,
+            )
         )
     else:
         agent.mcp_servers.append(bank := Bank())
-        bank._get_needs_approval_for_tool = lambda *_: rule  # the public setting cannot see the arguments
+        bank._get_needs_approval_for_tool = lambda *_: (
+            rule
+        )  # the public setting cannot see the arguments
     if name == "clerk":
         inner = _agent(rules, script, "assistant")
         agent.tools.append(
-            inner.as_tool("delegate", "Delegate.", needs_approval=_rule(rules, "delegate"), failure_error_function=None)
+            inner.as_tool(
+                "delegate",
+                "Delegate.",
+                needs_approval=_rule(rules, "delegate"),
+                failure_error_function=None,
+            )
         )
     return agent
 

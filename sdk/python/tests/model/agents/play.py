@@ -26,7 +26,9 @@ LAST_QUESTION = "Good?"
 
 
 def play(plan: Plan, stage: Stage) -> None:
-    if not plan["versions"] or any(not calls for run in plan["runs"] for calls in _all_turns(run["script"]["turns"])):
+    if not plan["versions"] or any(
+        not calls for run in plan["runs"] for calls in _all_turns(run["script"]["turns"])
+    ):
         raise Invalid
     player = Player(plan, stage)
     for number, run in enumerate(plan["runs"]):
@@ -46,7 +48,10 @@ class Player:
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self._plan, self._stage, self._framework = plan, stage, plan["framework"]
         is_native = plan.get("kinds", {}).get("transfer") in ("shell", "custom")
-        automatic = {"pydantic_ai": ("refund", "transfer", "delegate"), "openai": ("transfer",) if is_native else ()}
+        automatic = {
+            "pydantic_ai": ("refund", "transfer", "delegate"),
+            "openai": ("transfer",) if is_native else (),
+        }
         self._rules = Rules({}, 0, automatic.get(self._framework, ()))
         self._version = 0
         self._order: dict[str, Any] | None = None  # the next child of the host
@@ -66,7 +71,9 @@ class Player:
         stage, script = self._stage, run["script"] | {"kinds": self._plan.get("kinds", {})}
         with stage.lock:
             self._script, self._kills, self._plain, self._plain_outputs = script, set(), None, None
-            self._reference = Reference(script, self._rules, repeats_refusals=self._framework != "openai")
+            self._reference = Reference(
+                script, self._rules, repeats_refusals=self._framework != "openai"
+            )
         stage.note(f"start {run_id}")
         self._apply({"deploy": 0, "budget": 0} | run["start"])
         seen = self._executions
@@ -91,14 +98,19 @@ class Player:
                 return
             with self._stage.lock:
                 asked |= {
-                    text: self._reference.on_question(text) for text in status.questions if text not in {*asked, LAST_QUESTION}
+                    text: self._reference.on_question(text)
+                    for text in status.questions
+                    if text not in {*asked, LAST_QUESTION}
                 }
             self._apply(change)
             text, answer = min(status.questions), "yes"
             if call := asked.get(text):
                 answer = call.answer = call.planned_answer
                 is_overruled = not self._rules.demand_approval(call.spec)
-                self._stage.count(f"{self._framework} answers" + (" after a removed approval" if is_overruled else ""))
+                self._stage.count(
+                    f"{self._framework} answers"
+                    + (" after a removed approval" if is_overruled else "")
+                )
             self._stage.note(f"answer {answer} to: {text[:100]}")
             durable.answer(run_id, answer, question=text, hawser=self._stage.hawser)
 
@@ -110,7 +122,10 @@ class Player:
             self._check_host()
             if self._is_kill_due:
                 return None
-            has_begun, status = self._executions > seen, durable.status(run_id, hawser=self._stage.hawser)
+            has_begun, status = (
+                self._executions > seen,
+                durable.status(run_id, hawser=self._stage.hawser),
+            )
             if status.owner and not self._is_current(status.owner):
                 self._revoke_claim(run_id)
             if status.state == "failed":
@@ -134,7 +149,9 @@ class Player:
                 holders = json.load(response).get("holders", [])
             for holder in holders:
                 if not self._is_current(holder["instance"]):
-                    urllib.request.urlopen(urllib.request.Request(f"{url}/leases/{holder['lease']}", method="DELETE")).close()
+                    urllib.request.urlopen(
+                        urllib.request.Request(f"{url}/leases/{holder['lease']}", method="DELETE")
+                    ).close()
 
     def _apply(self, change: dict[str, int]) -> None:
         """Change the budget, or replace the worker."""
@@ -171,7 +188,11 @@ class Player:
         # The order of results depends on the kind of a rule in Pydantic AI, and on the approvals in LangChain's middleware.
         self._reference.compare(plain, is_ordered=self._framework == "openai")
         if outputs != self._plain_outputs:
-            raise Violation(Invariant.TRANSPARENCY, "outputs", f"the run returns {outputs}, not {self._plain_outputs}")
+            raise Violation(
+                Invariant.TRANSPARENCY,
+                "outputs",
+                f"the run returns {outputs}, not {self._plain_outputs}",
+            )
 
     def _fork(self, order: dict[str, Any]) -> None:
         with self._stage.lock:
@@ -229,7 +250,10 @@ class Player:
             case "model":
                 request = message["name"], message["turn"]
                 self._reference.on_model(*request, message["results"])
-                if request == ("first", self._script.get("kill_model")) and request not in self._kills:
+                if (
+                    request == ("first", self._script.get("kill_model"))
+                    and request not in self._kills
+                ):
                     self._held_request = request
                     self._hold_for_kill(request)
             case "tool":
@@ -246,4 +270,6 @@ class Player:
 
 def _workflow(script: dict[str, Any]) -> Any:
     """Return a stand-in with the name of the worker's workflow, so that the test need not import a framework."""
-    return durable.workflow(name="app:shop_sync" if script.get("sync") else "app:shop")(lambda run, script: None)
+    return durable.workflow(name="app:shop_sync" if script.get("sync") else "app:shop")(
+        lambda run, script: None
+    )

@@ -44,13 +44,19 @@ class CallState:
     answer: str | None = None
     executions: int = 0  # without those whose result a kill may have lost
     lost_executions: int = 0
-    is_unsaved: bool = False  # the call ran in this execution, and the model has not seen its result
+    is_unsaved: bool = (
+        False  # the call ran in this execution, and the model has not seen its result
+    )
 
 
-Prompts = dict[tuple[str, str, int], list[list[str]]]  # the results that the model gets, by conversation, owner and turn
+Prompts = dict[
+    tuple[str, str, int], list[list[str]]
+]  # the results that the model gets, by conversation, owner and turn
 
 
-def calls_of(turns: list[list[dict[str, Any]]], owner: str) -> Iterator[tuple[dict[str, Any], str, int]]:
+def calls_of(
+    turns: list[list[dict[str, Any]]], owner: str
+) -> Iterator[tuple[dict[str, Any], str, int]]:
     """Yield each call with the name of its conversation and its turn. A delegated conversation has the id of its call."""
     for turn, calls in enumerate(turns):
         for call in calls:
@@ -66,7 +72,9 @@ class Transcript:
         self.conversation = "first"
         self.prompts: Prompts = {}
         self.calls = {
-            (name, call["id"]): CallState(call, owner, turn, call["answers"][n] if n < len(call["answers"]) else "yes")
+            (name, call["id"]): CallState(
+                call, owner, turn, call["answers"][n] if n < len(call["answers"]) else "yes"
+            )
             for n, name in enumerate(self.names)
             for call, owner, turn in calls_of(script["turns"], name)
         }
@@ -102,26 +110,49 @@ class Reference(Transcript):
     def on_model(self, name: str, turn: int, results: list[list[str]]) -> None:
         super().on_model(name, turn, results)
         self._requests[name, turn] += 1
-        if name in self.names and self._requests[name, turn] > 1:  # a question may cancel the request of a delegated agent
-            raise Violation(Invariant.ONCE, "repeated_request", f"the model got turn {turn} of {name!r} again")
+        if (
+            name in self.names and self._requests[name, turn] > 1
+        ):  # a question may cancel the request of a delegated agent
+            raise Violation(
+                Invariant.ONCE, "repeated_request", f"the model got turn {turn} of {name!r} again"
+            )
         for call in self.current():
             if call.owner == name and call.turn == turn:
-                call.is_requested, call.may_ask = True, call.may_ask or self._rules.demand_approval(call.spec)
-                if self._repeats_refusals and name == "second" and self.calls["first", call.spec["id"]].answer == "no":
+                call.is_requested, call.may_ask = (
+                    True,
+                    call.may_ask or self._rules.demand_approval(call.spec),
+                )
+                if (
+                    self._repeats_refusals
+                    and name == "second"
+                    and self.calls["first", call.spec["id"]].answer == "no"
+                ):
                     call.answer = "no"
             elif call.owner == name and call.turn < turn:
                 call.is_unsaved = False
         for call in self.current():
             if call.spec["id"] == name and call.answer != "yes" and (call.is_asked or call.answer):
-                raise Violation(Invariant.QUESTIONS, "call_without_consent", f"{_name(call)} ran, and its answer is {call.answer}")
+                raise Violation(
+                    Invariant.QUESTIONS,
+                    "call_without_consent",
+                    f"{_name(call)} ran, and its answer is {call.answer}",
+                )
 
     def on_tool(self, amount: int) -> CallState:
         call = super().on_tool(amount)
         call.is_unsaved = True
         if call.answer != "yes" and (call.is_asked or call.answer):
-            raise Violation(Invariant.QUESTIONS, "call_without_consent", f"{_name(call)} ran, and its answer is {call.answer}")
+            raise Violation(
+                Invariant.QUESTIONS,
+                "call_without_consent",
+                f"{_name(call)} ran, and its answer is {call.answer}",
+            )
         if call.answer is None and self._rules.demand_approval(call.spec):
-            raise Violation(Invariant.QUESTIONS, "call_without_question", f"{_name(call)} ran, and its rule demands a question")
+            raise Violation(
+                Invariant.QUESTIONS,
+                "call_without_question",
+                f"{_name(call)} ran, and its rule demands a question",
+            )
         if call.executions > 1:
             raise Violation(Invariant.ONCE, "repeated_call", f"{_name(call)} ran again")
         return call
@@ -136,11 +167,17 @@ class Reference(Transcript):
 
     def on_question(self, text: str) -> CallState:
         """Return the call that a new question is about."""
-        call = next((call for call in self.current() if f" ({call.spec['id']}). Allow it?" in text), None)
+        call = next(
+            (call for call in self.current() if f" ({call.spec['id']}). Allow it?" in text), None
+        )
         if call is None or call.is_asked or call.answer or not call.may_ask:
             raise Violation(Invariant.QUESTIONS, "needless_question", f"the run asks: {text}")
         if call.executions:
-            raise Violation(Invariant.QUESTIONS, "finished_call", f"the run asks about {_name(call)}, which has run")
+            raise Violation(
+                Invariant.QUESTIONS,
+                "finished_call",
+                f"the run asks about {_name(call)}, which has run",
+            )
         call.is_asked = True
         return call
 
@@ -148,14 +185,30 @@ class Reference(Transcript):
         """Check that the plain agent, which got the same answers, has made the same calls and sent the same prompts."""
         for key, call in self.calls.items():
             if call.is_asked and call.answer is None:
-                raise Violation(Invariant.QUESTIONS, "withdrawn_question", f"the run has ended without an answer for {_name(call)}")
+                raise Violation(
+                    Invariant.QUESTIONS,
+                    "withdrawn_question",
+                    f"the run has ended without an answer for {_name(call)}",
+                )
             expected = plain.calls[key].executions
             if call.executions > expected or call.executions + call.lost_executions < expected:
-                raise Violation(Invariant.TRANSPARENCY, "calls", f"{_name(call)} ran {call.executions} times, not {expected}")
+                raise Violation(
+                    Invariant.TRANSPARENCY,
+                    "calls",
+                    f"{_name(call)} ran {call.executions} times, not {expected}",
+                )
         for key, expected_results in plain.prompts.items():
             results = self.prompts.get(key, [["no request"]])
-            if results != expected_results if is_ordered else sorted(results) != sorted(expected_results):
-                raise Violation(Invariant.TRANSPARENCY, "prompts", f"request {key} has {results}, not {expected_results}")
+            if (
+                results != expected_results
+                if is_ordered
+                else sorted(results) != sorted(expected_results)
+            ):
+                raise Violation(
+                    Invariant.TRANSPARENCY,
+                    "prompts",
+                    f"request {key} has {results}, not {expected_results}",
+                )
 
 
 def _name(call: CallState) -> str:

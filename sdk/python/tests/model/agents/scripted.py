@@ -34,12 +34,20 @@ def respond(prompt: str, results: dict[str, str]) -> list[Call] | str:
     conversation = json.loads(prompt)
     ids = {call["id"] for calls in conversation["turns"] for call in calls}
     results = {call_id: _normalized(text) for call_id, text in results.items() if call_id in ids}
-    unfinished = (n for n, calls in enumerate(conversation["turns"]) if any(call["id"] not in results for call in calls))
+    unfinished = (
+        n
+        for n, calls in enumerate(conversation["turns"])
+        if any(call["id"] not in results for call in calls)
+    )
     turn = next(unfinished, len(conversation["turns"]))
-    clients.send({"kind": "model", "name": conversation["name"], "turn": turn, "results": [*results.items()]})
+    clients.send(
+        {"kind": "model", "name": conversation["name"], "turn": turn, "results": [*results.items()]}
+    )
     if turn == len(conversation["turns"]):
         return "ok: " + ", ".join(f"{call_id} {text}" for call_id, text in sorted(results.items()))
-    return [Call(call["id"], call["tool"], _arguments(call)) for call in conversation["turns"][turn]]
+    return [
+        Call(call["id"], call["tool"], _arguments(call)) for call in conversation["turns"][turn]
+    ]
 
 
 def _arguments(call: dict[str, Any]) -> dict[str, Any]:
@@ -54,7 +62,11 @@ def _normalized(text: str) -> str:
         return f"({text})"
     if "paid" in text:
         return "paid"
-    return DENIED if any(word in text for word in ("denied", "rejected", "refused", "not approved")) else text
+    return (
+        DENIED
+        if any(word in text for word in ("denied", "rejected", "refused", "not approved"))
+        else text
+    )
 
 
 def pay(amount: int) -> str:

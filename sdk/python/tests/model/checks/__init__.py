@@ -48,12 +48,20 @@ def enclosed(body):
 
 
 def generate(rng: random.Random) -> Plan:
-    edits = rng.choice([{"add"}, set(programs.REPLACING_EDITS), {"remove", "swap", "move", "rename", "duration"}])
+    edits = rng.choice(
+        [{"add"}, set(programs.REPLACING_EDITS), {"remove", "swap", "move", "rename", "duration"}]
+    )
     while True:
         plan = runs.generate(rng)
-        ops = [op for workflow in programs.workflows_of(plan["workflows"]) for op in programs.operations(workflow["body"])]
+        ops = [
+            op
+            for workflow in programs.workflows_of(plan["workflows"])
+            for op in programs.operations(workflow["body"])
+        ]
         # These operations and hosts wait for the world outside of steps, or block other runs while their calls are held.
-        if any(op.get("edit") in edits for op in ops) and not any("host" in op or op["kind"] in ("connect", "fork") for op in ops):
+        if any(op.get("edit") in edits for op in ops) and not any(
+            "host" in op or op["kind"] in ("connect", "fork") for op in ops
+        ):
             break
     before = itertools.takewhile(lambda event: event["kind"] != "deploy", plan["events"])
     plan["events"] = [event for event in before if event["kind"] in EVENTS]
@@ -68,7 +76,11 @@ def _enclose(plan: Plan) -> None:
     """Keep only steps and questions, because a run does not leave its worker for other waits inside a step."""
     plan["enclosed"] = True
     for number, workflow in enumerate(plan["workflows"]):
-        kept = [op for op in workflow["body"] if op["kind"] in ("step", "ask") and not op.keys() & {"failure", "handler"}]
+        kept = [
+            op
+            for op in workflow["body"]
+            if op["kind"] in ("step", "ask") and not op.keys() & {"failure", "handler"}
+        ]
         workflow["body"] = [*kept, {"kind": "ask", "id": f"last{number}", "hours": 100}]
 
 
@@ -78,5 +90,7 @@ def sources(plan: Plan) -> dict[str, str]:
         files["v1/app.py"] = re.sub(rf'(?=at\("{plan["bug"]}"\))', "1 / 0; ", files["v1/app.py"])
     if plan.get("enclosed"):
         for name in ("v0/app.py", "v1/app.py"):
-            files[name] = ENCLOSED + re.sub(r"(?m)^@durable.workflow.*", r"\g<0>\n@enclosed", files[name])
+            files[name] = ENCLOSED + re.sub(
+                r"(?m)^@durable.workflow.*", r"\g<0>\n@enclosed", files[name]
+            )
     return files | {"v1/checker.py": CHECKER}

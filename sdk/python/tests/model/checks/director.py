@@ -17,7 +17,13 @@ from model.runs.director import Director
 from model.runs.reference import Run
 from model.stage import Stage
 
-CONTINUES, ADDED, ASKS, FAILS, UNCHECKED = "continues", "runs an added step", "asks", "fails", "not checked"
+CONTINUES, ADDED, ASKS, FAILS, UNCHECKED = (
+    "continues",
+    "runs an added step",
+    "asks",
+    "fails",
+    "not checked",
+)
 
 
 class Reports:
@@ -47,7 +53,9 @@ def play(plan: Plan, stage: Stage) -> None:
         director.session.settle()
     director.workers.stop_all("terminate")
     runs = [
-        run for run in director.session.runs() if durable.status(run.id, hawser=stage.hawser).state not in ("done", "cancelled")
+        run
+        for run in director.session.runs()
+        if durable.status(run.id, hawser=stage.hawser).state not in ("done", "cancelled")
     ]
     verdicts = _check(stage, runs)
     if plan.get("enclosed"):
@@ -68,9 +76,16 @@ def _check(stage: Stage, runs: list[Run]) -> dict[str, str]:
     def running() -> Violation | None:
         if calls := [op for run in runs for op in reports.of(run, "call")]:
             raise Violation(Invariant.VERDICTS, "called", f"the check has called {calls}")
-        return Violation(Invariant.VERDICTS, "endless", "the check does not end") if process.is_alive else None
+        return (
+            Violation(Invariant.VERDICTS, "endless", "the check does not end")
+            if process.is_alive
+            else None
+        )
 
-    reports, before = Reports(stage), [(agent.name, agent.version) for agent in stage.hawser.agents("runs")]
+    reports, before = (
+        Reports(stage),
+        [(agent.name, agent.version) for agent in stage.hawser.agents("runs")],
+    )
     process = stage.python("check", "checker.py", cwd="v1", env={"VERSION": "1"})
     stage.until(running, extra=10)
     if process.code:
@@ -87,7 +102,11 @@ def _require_no_prediction(stage: Stage, runs: list[Run], verdicts: dict[str, st
     for run in runs:
         if durable.status(run.id, hawser=stage.hawser).questions:
             if verdicts[run.id] != UNCHECKED:
-                raise Violation(Invariant.VERDICTS, "guessed", f"{run.name} asks inside a step, and has {verdicts[run.id]!r}")
+                raise Violation(
+                    Invariant.VERDICTS,
+                    "guessed",
+                    f"{run.name} asks inside a step, and has {verdicts[run.id]!r}",
+                )
             stage.count(f"verdict: {UNCHECKED}")
 
 
@@ -114,18 +133,34 @@ def _compare(stage: Stage, run: Run, verdict: str, reports: Reports) -> Violatio
     elif status.state != "open" or (called and not undecided):
         allowed = _harmless_verdicts(run, reached, is_asking=bool(status.questions))
     else:
-        return Violation(Invariant.PROGRESS, "stuck", f"{run.name} has not ended its replay: {status}")
+        return Violation(
+            Invariant.PROGRESS, "stuck", f"{run.name} has not ended its replay: {status}"
+        )
     if verdict in allowed:
         stage.count(f"verdict: {verdict}")
         return None
     # The world can hold calls, but no spawn, child or message. A verdict does not cover the code behind their new outcomes.
-    passed = {name for name in reached if ops[name].get("spawn") or (name in seen and ops[name]["kind"] in ("child", "receive"))}
-    has_passed = any(not run.records[name].outcomes for name in passed) or "RunFailed" in status.reason
-    is_in_doubt = any(text.endswith("or: again") for text in status.questions)  # the check continues the other branches
-    if (has_passed and verdict in (CONTINUES, ADDED)) or ((has_passed or is_in_doubt) and _has_branches(run)):
+    passed = {
+        name
+        for name in reached
+        if ops[name].get("spawn") or (name in seen and ops[name]["kind"] in ("child", "receive"))
+    }
+    has_passed = (
+        any(not run.records[name].outcomes for name in passed) or "RunFailed" in status.reason
+    )
+    is_in_doubt = any(
+        text.endswith("or: again") for text in status.questions
+    )  # the check continues the other branches
+    if (has_passed and verdict in (CONTINUES, ADDED)) or (
+        (has_passed or is_in_doubt) and _has_branches(run)
+    ):
         stage.count("verdicts that the worker has overtaken")
         return None
-    return Violation(Invariant.VERDICTS, "differs", f"{run.name} has the verdict {verdict!r}, not {allowed}: {status}")
+    return Violation(
+        Invariant.VERDICTS,
+        "differs",
+        f"{run.name} has the verdict {verdict!r}, not {allowed}: {status}",
+    )
 
 
 def _harmless_verdicts(run: Run, reached: set[str], *, is_asking: bool) -> set[str]:

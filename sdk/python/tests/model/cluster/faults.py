@@ -24,7 +24,9 @@ class Faults:
     def disturb_nodes(self) -> None:
         """Repeatedly kill or freeze one to three nodes during or just after a call, and heal them."""
         rng = random.Random(f"{self.seed} nodes")
-        for fault, count in shuffled(rng, [(fault, count) for fault in ("kill", "freeze") for count in (1, 2, 2, 3)]):
+        for fault, count in shuffled(
+            rng, [(fault, count) for fault in ("kill", "freeze") for count in (1, 2, 2, 3)]
+        ):
             if not self._await_call(rng, list(TEAMS)) or self.ended.wait(rng.uniform(0, 0.15)):
                 return
             victims = rng.sample(NODES, count)
@@ -58,7 +60,9 @@ class Faults:
         """Return one of the workers as soon as it has a call in flight, or an empty string at the end of the round."""
         with self.world.lock:
             while not self.ended.is_set():
-                if callers := [name for name in workers if self.world.callers[self.processes.running[name].pid]]:
+                if callers := [
+                    name for name in workers if self.world.callers[self.processes.running[name].pid]
+                ]:
                     return rng.choice(callers)
                 self.world.lock.wait(0.1)
         return ""

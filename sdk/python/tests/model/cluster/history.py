@@ -48,33 +48,64 @@ class History:
     node: Node = field(default_factory=dict)
     calls: list[Call] = field(default_factory=list)
     seen: list[str] = field(default_factory=list)  # the outcome that each execution saw
-    codes: list[str] = field(default_factory=list)  # the version of the code in each of these executions
-    paths: list[str] = field(default_factory=list)  # the path that each execution took through a race or wait_for
-    sleeps: list[float] = field(default_factory=list)  # times just before executions reached the long sleep
+    codes: list[str] = field(
+        default_factory=list
+    )  # the version of the code in each of these executions
+    paths: list[str] = field(
+        default_factory=list
+    )  # the path that each execution took through a race or wait_for
+    sleeps: list[float] = field(
+        default_factory=list
+    )  # times just before executions reached the long sleep
     answers: list[str] = field(default_factory=list)  # results that a person gave
-    doubts: list[Call] = field(default_factory=list)  # calls whose outcome a person had to supply or repeat
-    retries: set[object] = field(default_factory=set)  # the attempts and errors to which a person answered "again"
+    doubts: list[Call] = field(
+        default_factory=list
+    )  # calls whose outcome a person had to supply or repeat
+    retries: set[object] = field(
+        default_factory=set
+    )  # the attempts and errors to which a person answered "again"
 
 
 class World:
     def __init__(self, seed: int, stage: Stage) -> None:
         self.seed, self.lock, self.count, self._hold = seed, stage.lock, stage.count, stage.hold
-        self.runs: dict[str, dict[str, History]] = collections.defaultdict(lambda: collections.defaultdict(History))
+        self.runs: dict[str, dict[str, History]] = collections.defaultdict(
+            lambda: collections.defaultdict(History)
+        )
         self.receipts = 0
         self.callers = collections.Counter[int]()  # the calls in flight, by process
         self._held, self._stopping = set[int](), set[int]()  # processes
-        stage.listen(lambda message: self.call(message) if message["kind"] == "call" else self.record(message))
+        stage.listen(
+            lambda message: (
+                self.call(message) if message["kind"] == "call" else self.record(message)
+            )
+        )
 
     def call(self, message: dict[str, Any]) -> dict[str, Any]:
         """Record a call, wait for a random time, and return how the call ends."""
         pid, node = message["pid"], message["node"]
         with self.lock:
             history = self.runs[message["run"]][message["key"]]
-            rng = random.Random(f"{self.seed} {message['run']} {message['key']} {len(history.calls)}")
-            [end] = rng.choices(list(ENDS), list(ENDS.values())) if node["kind"] == "step" else ["value"]
+            rng = random.Random(
+                f"{self.seed} {message['run']} {message['key']} {len(history.calls)}"
+            )
+            [end] = (
+                rng.choices(list(ENDS), list(ENDS.values()))
+                if node["kind"] == "step"
+                else ["value"]
+            )
             self.receipts, history.node = self.receipts + 1, node
             value = rng.randrange(len(programs.VALUES))
-            call = Call(self.receipts, pid, message["execution"], message["attempt"], message["item"], time.time(), end, value)
+            call = Call(
+                self.receipts,
+                pid,
+                message["execution"],
+                message["attempt"],
+                message["item"],
+                time.time(),
+                end,
+                value,
+            )
             history.calls.append(call)
             self.count("calls")
             self.count("decorated calls", node.get("decorated", False))
@@ -82,12 +113,18 @@ class World:
             self.count("calls on a reused connection", message.get("reused", False))
             self.callers[pid] += 1
             self.lock.notify_all()
-            self.lock.wait_for(lambda: False, 3 * programs.TIMEOUT if end == "hang" else rng.uniform(0, 0.2))
+            self.lock.wait_for(
+                lambda: False, 3 * programs.TIMEOUT if end == "hang" else rng.uniform(0, 0.2)
+            )
             self._hold(lambda: pid not in self._held)
             self.callers[pid] -= 1
             if pid in self._stopping:
                 call.end = rng.choice([end, "interrupted"])
-                self.count("calls that SIGTERM interrupted" if call.end == "interrupted" else "calls that ended after SIGTERM")
+                self.count(
+                    "calls that SIGTERM interrupted"
+                    if call.end == "interrupted"
+                    else "calls that ended after SIGTERM"
+                )
         return {"end": call.end, "receipt": call.receipt, "value": value}
 
     def record(self, message: dict[str, Any]) -> None:
@@ -96,7 +133,9 @@ class World:
             history = self.runs[message["run"]][message["key"]]
             if message["kind"] == "outcome":
                 if history.calls and history.codes and history.codes[-1] != message["code"]:
-                    self.count(f"{'sleeps' if history.sleeps else 'steps'} replayed after a change to {message['code']} code")
+                    self.count(
+                        f"{'sleeps' if history.sleeps else 'steps'} replayed after a change to {message['code']} code"
+                    )
                 history.seen.append(message["outcome"])
                 history.codes.append(message["code"])
             elif message["kind"] == "path":

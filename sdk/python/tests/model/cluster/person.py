@@ -51,7 +51,9 @@ class Person:
     def __init__(self, world: World, hawser: Hawser, exited: Container[int]) -> None:
         self.world, self.hawser, self.exited = world, hawser, exited
         self._numbers = itertools.count()
-        self._last: dict[str, tuple[str, Line]] = {}  # the last question of each run, and its answer
+        self._last: dict[
+            str, tuple[str, Line]
+        ] = {}  # the last question of each run, and its answer
         self._slow: dict[str, SlowAnswer] = {}
 
     def answer(self, run: str, state: dict[str, Any]) -> None:
@@ -62,13 +64,18 @@ class Person:
         for question in questions:
             with self.world.lock:
                 value = self._decide(run, question, state)
-                is_first = question.startswith(NUMBER) and len(self.world.runs[run][question.removeprefix(NUMBER)].answers) == 1
+                is_first = (
+                    question.startswith(NUMBER)
+                    and len(self.world.runs[run][question.removeprefix(NUMBER)].answers) == 1
+                )
             if is_first:
                 self._last[run] = question, value
                 if len(questions) == 1:
                     self._slow[run] = SlowAnswer(run, value, self.hawser)
             if value is not None:
-                with contextlib.suppress(HawserError):  # a late outcome or a fault came first; the run asks again if it must
+                with contextlib.suppress(
+                    HawserError
+                ):  # a late outcome or a fault came first; the run asks again if it must
                     durable.answer(run, value, question=question, hawser=self.hawser)
                     self.world.count("answers")
 
@@ -97,11 +104,17 @@ class Person:
             return "again"
         if question.startswith("The run has failed"):
             error = question.removeprefix("The run has failed: ").removesuffix(". Try it again?")
-            sources = [history for history in histories.values() if any(seen.split(" (")[0] == error for seen in history.seen)]
+            sources = [
+                history
+                for history in histories.values()
+                if any(seen.split(" (")[0] == error for seen in history.seen)
+            ]
             assert len(sources) == 1, f"{run}: no step has raised the error of: {question}"
             sources[0].retries.add((error, json.dumps(state["steps"])))
             return "again"
-        assert question.endswith("Answer with its result, or: again"), f"{run} needs a person: {question}\n{state['steps']}"
+        assert question.endswith("Answer with its result, or: again"), (
+            f"{run} needs a person: {question}\n{state['steps']}"
+        )
         key = question.split("'")[1]
         history, attempt = histories[key], state["steps"][key].get("began")
         call = next((call for call in history.calls if call.attempt == attempt), None)
@@ -110,7 +123,9 @@ class Person:
             assert call.end == "unrecordable", f"{run}: {question}"
         elif call:
             is_coroutine = history.node["client"] != "blocking" or history.node["decorated"]
-            if call.pid not in self.exited and not (is_coroutine and history.node["policy"]["timeout"]):
+            if call.pid not in self.exited and not (
+                is_coroutine and history.node["policy"]["timeout"]
+            ):
                 return None  # a timeout cancels a coroutine, but any other call records its outcome late
             history.doubts.append(call)
         if call and call.receipt % 2:

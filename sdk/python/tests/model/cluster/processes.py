@@ -30,23 +30,53 @@ class Processes:
         self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
         self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
         base = testing._free_base(len(NODES))
-        at = {name: [f"127.0.0.1:{base + testing.STEP * n + i}" for i in (0, 1, 2, testing.PORTS)] for n, name in enumerate(NODES)}
+        at = {
+            name: [f"127.0.0.1:{base + testing.STEP * n + i}" for i in (0, 1, 2, testing.PORTS)]
+            for n, name in enumerate(NODES)
+        }
         self.url = ",".join(f"http://{addresses[3]}" for addresses in at.values())
         (folder / "secret").touch(0o600)
         (folder / "secret").write_text(secrets.token_hex(32))
         self._commands = {
             name: [
-                *(dev.binary(), "server", "--name", name, "--data-dir", folder / name, "--cluster-secret-file", folder / "secret"),
-                *("--client-addr", client, "--peer-addr", peer, "--gossip-addr", gossip, "--http-addr", http),
-                *("--bootstrap-expect", "3", "--join", ",".join(addresses[1] for addresses in at.values())),
+                *(
+                    dev.binary(),
+                    "server",
+                    "--name",
+                    name,
+                    "--data-dir",
+                    folder / name,
+                    "--cluster-secret-file",
+                    folder / "secret",
+                ),
+                *(
+                    "--client-addr",
+                    client,
+                    "--peer-addr",
+                    peer,
+                    "--gossip-addr",
+                    gossip,
+                    "--http-addr",
+                    http,
+                ),
+                *(
+                    "--bootstrap-expect",
+                    "3",
+                    "--join",
+                    ",".join(addresses[1] for addresses in at.values()),
+                ),
             ]
             for name, (client, peer, gossip, http) in at.items()
         }
-        self._commands |= {name: [*WORKER, "work", "model.cluster.workflows", "--ttl", "2"] for name in TEAMS}
+        self._commands |= {
+            name: [*WORKER, "work", "model.cluster.workflows", "--ttl", "2"] for name in TEAMS
+        }
 
     def start(self, name: str) -> None:
         more = {"TEAM": TEAMS[name], "CODE": self.code[name]} if name in TEAMS else {}
-        self.running[name] = self.stage.start(name, self._commands[name], env={"HAWSER_URL": self.url, **more})
+        self.running[name] = self.stage.start(
+            name, self._commands[name], env={"HAWSER_URL": self.url, **more}
+        )
 
     def kill(self, name: str) -> None:
         process = self.running[name]
@@ -70,7 +100,9 @@ class Processes:
         self.exits[process.pid] = time.time()
 
     def freeze(self, name: str) -> None:
-        os.kill(self.running[name].pid, signal.SIGSTOP)  # a worker's renewer continues, and must notice
+        os.kill(
+            self.running[name].pid, signal.SIGSTOP
+        )  # a worker's renewer continues, and must notice
 
     def heal(self, name: str) -> None:
         process = self.running[name]
@@ -84,12 +116,17 @@ class Processes:
     def check(self) -> None:
         for name, process in list(self.running.items()):
             code = process.code
-            assert code is None or process.pid in self.killed | self.stopped, f"{name} exited unexpectedly with {code}"
+            assert code is None or process.pid in self.killed | self.stopped, (
+                f"{name} exited unexpectedly with {code}"
+            )
 
     def abort_workers(self) -> None:
         """Abort the workers so that each writes the stacks of its threads to its log."""
         for name in TEAMS:
-            subprocess.run(["ps", "-L", "-o", "tid,stat,wchan:30", "-p", str(self.running[name].pid)], check=False)
+            subprocess.run(
+                ["ps", "-L", "-o", "tid,stat,wchan:30", "-p", str(self.running[name].pid)],
+                check=False,
+            )
             os.kill(self.running[name].pid, signal.SIGABRT)
             self.running[name].resume()
             self.running[name].wait(60)

@@ -66,29 +66,54 @@ VALUES = [
 ]
 
 
-def generate(rng: random.Random, is_async: bool, numbers: Iterator[int] | None = None, depth: int = 0) -> list[Node]:
+def generate(
+    rng: random.Random, is_async: bool, numbers: Iterator[int] | None = None, depth: int = 0
+) -> list[Node]:
     """Return a random program."""
     numbers = numbers or itertools.count()
-    weights = {"step": 10, "question": 3, "twins": 1, "branches": 4 * (depth < 2), "sleep": 2 * (depth == 0)}
+    weights = {
+        "step": 10,
+        "question": 3,
+        "twins": 1,
+        "branches": 4 * (depth < 2),
+        "sleep": 2 * (depth == 0),
+    }
     weights |= {"wait_for": 3, "race": 4, "block": 2 * (depth == 0)} if is_async else {}
     program = []
-    for kind in rng.choices(list(weights), list(weights.values()), k=rng.randint(1, 2) if depth else rng.randint(3, 5)):
+    for kind in rng.choices(
+        list(weights), list(weights.values()), k=rng.randint(1, 2) if depth else rng.randint(3, 5)
+    ):
         node: Node = {"kind": kind, "key": f"s{next(numbers)}"}
         if kind == "branches":
-            node["branches"] = [generate(rng, is_async, numbers, depth + 1) for _ in range(rng.randint(2, 3))]
+            node["branches"] = [
+                generate(rng, is_async, numbers, depth + 1) for _ in range(rng.randint(2, 3))
+            ]
         elif kind in ("question", "twins"):
             node["times"] = rng.choice([1, 2] if kind == "question" else [2, 3])
         elif kind == "wait_for":
             node["seconds"] = rng.choice([0.02, 0.15, 0.5])
         elif kind == "race":
-            node |= {"sleep": rng.choice([None, None, 0.1, 3600]), "awaits_loser": rng.random() < 0.5}
+            node |= {
+                "sleep": rng.choice([None, None, 0.1, 3600]),
+                "awaits_loser": rng.random() < 0.5,
+            }
         elif kind == "step":
             once = rng.random() < 0.35
-            node["policy"] = {"once": once, "retries": rng.choice([None, 0, 2]), "timeout": rng.choice([None, None, TIMEOUT])}
-            node["handler"] = (generate(rng, is_async, numbers, 2) if depth < 2 else []) if rng.random() < 0.7 else None
+            node["policy"] = {
+                "once": once,
+                "retries": rng.choice([None, 0, 2]),
+                "timeout": rng.choice([None, None, TIMEOUT]),
+            }
+            node["handler"] = (
+                (generate(rng, is_async, numbers, 2) if depth < 2 else [])
+                if rng.random() < 0.7
+                else None
+            )
             node["times"] = 1 if once or node["handler"] else rng.choice([1, 1, 2])
             node["decorated"] = rng.random() < 0.4
-        node["client"] = rng.choice(["blocking", "thread", "pool", "pool"]) if is_async else "blocking"
+        node["client"] = (
+            rng.choice(["blocking", "thread", "pool", "pool"]) if is_async else "blocking"
+        )
         program.append(node)
     return program
 
@@ -101,5 +126,7 @@ def keys_of(node: Node) -> list[str]:
 def show(outcome: object) -> str:
     """Return a value or an error as text that can be compared across processes."""
     if isinstance(outcome, BaseException):
-        return f"{type(outcome).__name__}: {outcome}" + (f" ({outcome.receipt})" if isinstance(outcome, Declined) else "")
+        return f"{type(outcome).__name__}: {outcome}" + (
+            f" ({outcome.receipt})" if isinstance(outcome, Declined) else ""
+        )
     return ascii(outcome)[:200]

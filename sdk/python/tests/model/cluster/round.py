@@ -37,13 +37,17 @@ class Round:
         for name in [*NODES, *TEAMS]:
             self.processes.start(name)
         self.hawser = stack.enter_context(Hawser(self.processes.url, timeout=120))
-        self.person = stack.enter_context(contextlib.closing(Person(self.world, self.hawser, self.processes.exits)))
+        self.person = stack.enter_context(
+            contextlib.closing(Person(self.world, self.hawser, self.processes.exits))
+        )
         self.faults = Faults(seed, self.world, self.processes)
         self.programs: dict[str, list[programs.Node]] = {}
         self.coupons: dict[str, str] = {}  # the argument that only the new code accepts
         self.results: dict[str, list[str]] = {}
 
-    def in_background(self, function: Callable[..., None], *args: Any, stop: Callable[[], None]) -> None:
+    def in_background(
+        self, function: Callable[..., None], *args: Any, stop: Callable[[], None]
+    ) -> None:
         self.background.append(future := in_thread(function, *args))
         self.stack.callback(wait, [future])
         self.stack.callback(stop)
@@ -55,7 +59,9 @@ class Round:
             cursor = next(events).cursor
         self.start_runs()
         with self.world.lock:
-            assert self.world.lock.wait_for(lambda: self.world.receipts, STALL), "no worker has started"
+            assert self.world.lock.wait_for(lambda: self.world.receipts, STALL), (
+                "no worker has started"
+            )
         self.in_background(self.faults.disturb_nodes, stop=self.faults.ended.set)
         for team in set(TEAMS.values()):
             self.in_background(self.faults.disturb_workers, team, stop=self.faults.ended.set)
@@ -76,7 +82,9 @@ class Round:
             is_progressing = time.monotonic() < min(last_call + STALL, end + 10 * STALL)
             if not is_progressing:
                 self.processes.abort_workers()
-            assert is_progressing, str({run: self.hawser.agent(f"runs/{run}").load() for run in unfinished})
+            assert is_progressing, str(
+                {run: self.hawser.agent(f"runs/{run}").load() for run in unfinished}
+            )
             self.processes.check()
             self.stage.check()
             for future in filter(Future.done, self.background):
@@ -122,7 +130,9 @@ class Round:
         with self.world.lock:
             for run, program in self.programs.items():
                 final = dict(item.split("=", 1) for item in self.results[run])
-                assert final.pop("coupon", None) == self.coupons.get(run), f"{run} has lost its new argument"
+                assert final.pop("coupon", None) == self.coupons.get(run), (
+                    f"{run} has lost its new argument"
+                )
                 owners = Owners(grants[f"runs/{run}"], self.processes.killed, self.processes.exits)
                 check_run(run, program, final, self.world.runs[run], owners)
 
@@ -133,5 +143,7 @@ class Round:
         with self.hawser.watch(after=cursor) as events:
             while (event := next(events)).name != "runs-end":
                 if event.kind == "CLAIM_GRANTED":
-                    found[event.name].append((event.time.timestamp(), int(event.instance.split("-")[-2])))
+                    found[event.name].append(
+                        (event.time.timestamp(), int(event.instance.split("-")[-2]))
+                    )
         return found

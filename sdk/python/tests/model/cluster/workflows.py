@@ -17,7 +17,16 @@ from typing import Any
 
 from hawserdb import durable
 from model.clients import POOL, send
-from model.cluster.programs import LONG_SLEEP, SECRET, SHORT_SLEEP, VALUES, Declined, Node, keys_of, show
+from model.cluster.programs import (
+    LONG_SLEEP,
+    SECRET,
+    SHORT_SLEEP,
+    VALUES,
+    Declined,
+    Node,
+    keys_of,
+    show,
+)
 
 CODE = os.environ.get("CODE", "new")
 BLOCK = 0.8  # seconds, so that the worker notices the block
@@ -41,7 +50,11 @@ def result_of(response: dict[str, Any]) -> Any:
         raise ConnectionResetError(f"receipt {response['receipt']}")
     if response["end"] == "interrupted":
         raise RuntimeError("the shutdown has terminated a child process")
-    return object() if response["end"] == "unrecordable" else [response["receipt"], VALUES[response["value"]]]
+    return (
+        object()
+        if response["end"] == "unrecordable"
+        else [response["receipt"], VALUES[response["value"]]]
+    )
 
 
 @durable.step
@@ -65,7 +78,14 @@ class Interpreter:
 
         def request(order: Order) -> dict[str, Any]:
             record = getattr(self.run, "sync", self.run)._execution.journal.step(key) or {}
-            return self.message("call", key, execution=self.id, attempt=record.get("began"), node=node, item=order.item)
+            return self.message(
+                "call",
+                key,
+                execution=self.id,
+                attempt=record.get("began"),
+                node=node,
+                item=order.item,
+            )
 
         def blocking(order: Order) -> Any:
             return result_of(send(request(order)))
@@ -85,7 +105,9 @@ class Interpreter:
             return self.run.step(name, self.function(key, node), Order(item), pause=0.02, **policy)
         if isinstance(self.run, durable.AsyncRun) and node["client"] == "blocking":
             node = {**node, "client": "thread"}
-        return durable.step(name=name, pause=0.02, **policy)(self.function(key, node))(order=Order(item))
+        return durable.step(name=name, pause=0.02, **policy)(self.function(key, node))(
+            order=Order(item)
+        )
 
     def message(self, kind: str, key: str, **fields: Any) -> dict[str, Any]:
         return {"kind": kind, "run": self.run.id, "key": key, "code": CODE, **fields}
@@ -106,7 +128,11 @@ class Interpreter:
 
 class BlockingInterpreter(Interpreter):
     def program(self, program: list[Node]) -> list[str]:
-        return [outcome for node in program for outcome in getattr(self, f"do_{node['kind']}")(node["key"], node)]
+        return [
+            outcome
+            for node in program
+            for outcome in getattr(self, f"do_{node['kind']}")(node["key"], node)
+        ]
 
     def do_step(self, _: str, node: Node) -> list[str]:
         outcomes = []
@@ -128,7 +154,12 @@ class BlockingInterpreter(Interpreter):
 
     def do_twins(self, key: str, node: Node) -> list[str]:
         with concurrent.futures.ThreadPoolExecutor(3) as threads:
-            return self.report_twins(key, threads.map(lambda _: twin(self.function(key, node), Order(key)), range(node["times"])))
+            return self.report_twins(
+                key,
+                threads.map(
+                    lambda _: twin(self.function(key, node), Order(key)), range(node["times"])
+                ),
+            )
 
     def do_sleep(self, key: str, node: Node) -> list[str]:
         self.step(f"{key} before", node)
@@ -141,7 +172,11 @@ class BlockingInterpreter(Interpreter):
 
 class AsyncInterpreter(Interpreter):
     async def program(self, program: list[Node]) -> list[str]:
-        return [outcome for node in program for outcome in await getattr(self, f"do_{node['kind']}")(node["key"], node)]
+        return [
+            outcome
+            for node in program
+            for outcome in await getattr(self, f"do_{node['kind']}")(node["key"], node)
+        ]
 
     async def do_step(self, _: str, node: Node) -> list[str]:
         outcomes = []
@@ -149,20 +184,27 @@ class AsyncInterpreter(Interpreter):
             try:
                 value = await self.step(key, node)
             except (Declined, OSError) as error:
-                outcomes += self.report_error(key, node, error) + await self.program(node["handler"])
+                outcomes += self.report_error(key, node, error) + await self.program(
+                    node["handler"]
+                )
             else:
                 outcomes += self.report(key, value)
         return outcomes
 
     async def do_question(self, name: str, node: Node) -> list[str]:
-        return [self.report(key, await self.run.ask(f"Number for {name}"))[0] for key in keys_of(node)]
+        return [
+            self.report(key, await self.run.ask(f"Number for {name}"))[0] for key in keys_of(node)
+        ]
 
     async def do_branches(self, _: str, node: Node) -> list[str]:
         return [*itertools.chain(*await asyncio.gather(*map(self.program, node["branches"])))]
 
     async def do_twins(self, key: str, node: Node) -> list[str]:
         function = self.function(key, {**node, "client": "pool"})
-        return self.report_twins(key, await asyncio.gather(*(async_twin(function, Order(key)) for _ in range(node["times"]))))
+        return self.report_twins(
+            key,
+            await asyncio.gather(*(async_twin(function, Order(key)) for _ in range(node["times"]))),
+        )
 
     async def do_sleep(self, key: str, node: Node) -> list[str]:
         await self.step(f"{key} before", node)
@@ -181,13 +223,17 @@ class AsyncInterpreter(Interpreter):
 
     async def do_race(self, key: str, node: Node) -> list[str]:
         first = asyncio.ensure_future(self.step(f"{key} first", node))
-        second = asyncio.ensure_future(self.run.sleep(node["sleep"]) if node["sleep"] else self.step(f"{key} second", node))
+        second = asyncio.ensure_future(
+            self.run.sleep(node["sleep"]) if node["sleep"] else self.step(f"{key} second", node)
+        )
         await asyncio.wait([first, second], return_when=asyncio.FIRST_COMPLETED)
         winner, loser = (first, second) if first.done() else (second, first)
         loser.cancel()
         if node["awaits_loser"]:
             await asyncio.gather(loser, return_exceptions=True)
-        return await self.act_on(f"step {value[0]}" if (value := winner.result()) else "sleep", key, node)
+        return await self.act_on(
+            f"step {value[0]}" if (value := winner.result()) else "sleep", key, node
+        )
 
     async def act_on(self, path: str, key: str, node: Node) -> list[str]:
         """Call a step that shows the world which path the execution has taken."""
@@ -222,7 +268,10 @@ def workflows(team: str) -> list[durable.WorkflowFunction]:
         return await old_async(run, program) + ([f"coupon={coupon}"] if coupon else [])
 
     blocking, coroutine = (old_blocking, old_async) if CODE == "old" else (new_blocking, new_async)
-    return [durable.workflow(blocking, name=f"{team}:blocking"), durable.workflow(coroutine, name=f"{team}:async")]
+    return [
+        durable.workflow(blocking, name=f"{team}:blocking"),
+        durable.workflow(coroutine, name=f"{team}:async"),
+    ]
 
 
 BLOCKING, ASYNC = workflows(os.environ.get("TEAM", "none"))

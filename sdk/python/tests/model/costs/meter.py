@@ -19,7 +19,10 @@ REQUEST = re.compile(rb"([A-Z]+) /v1/([^ ?]*)\S* HTTP/1\.1\r\n")
 # These requests grow with time instead of work: renewals, locks, and the polls of queues and children.
 # Each other poll counts only if its response contains the given text.
 PERIODIC = re.compile(rb"POST renew|GET queues|GET agents/.*|PUT leases/.*|\w+ locks/.*")
-POLLS = {re.compile(rb"POST queues/claim"): b'"agent"', re.compile(rb"GET messages/.*"): b'"number"'}
+POLLS = {
+    re.compile(rb"POST queues/claim"): b'"agent"',
+    re.compile(rb"GET messages/.*"): b'"number"',
+}
 
 
 @dataclass
@@ -30,7 +33,9 @@ class _Exchange:
 
     @property
     def is_work(self) -> bool:
-        is_idle = any(poll.fullmatch(self.route) and text not in self.response for poll, text in POLLS.items())
+        is_idle = any(
+            poll.fullmatch(self.route) and text not in self.response for poll, text in POLLS.items()
+        )
         return not (is_idle or PERIODIC.fullmatch(self.route))
 
 
@@ -39,7 +44,11 @@ class _Connection(socketserver.BaseRequestHandler):
 
     def handle(self) -> None:
         client, exchange = self.request, _Exchange(b"")
-        with contextlib.suppress(OSError), socket.create_connection(self.server.node) as node, selectors.DefaultSelector() as ready:
+        with (
+            contextlib.suppress(OSError),
+            socket.create_connection(self.server.node) as node,
+            selectors.DefaultSelector() as ready,
+        ):
             for source, target in ((client, node), (node, client)):
                 source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 ready.register(source, selectors.EVENT_READ, (source, target))

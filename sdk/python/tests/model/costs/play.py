@@ -34,14 +34,21 @@ Costs = collections.Counter[str]
 def play(plan: Plan, stage: Stage) -> None:
     if not plan["parts"]:
         raise Invalid
-    with contextlib.closing(Meter(stage.node.url)) as meter, hawserdb.Hawser(meter.url, timeout=120) as client:
+    with (
+        contextlib.closing(Meter(stage.node.url)) as meter,
+        hawserdb.Hawser(meter.url, timeout=120) as client,
+    ):
         driver = Driver(plan, stage, meter, client)
         small, _ = driver.measure(plan["size"])
         large, excused = driver.measure(SCALE * plan["size"])
     large -= excused
     # The larger play may have one more replay, because the time at which a waiting run leaves its worker varies.
     small["operations"] += plan["size"] * len(plan["parts"])
-    if exceeded := [name for name in ("operations", "requests", "bytes") if large[name] > MAX_GROWTH * small[name]]:
+    if exceeded := [
+        name
+        for name in ("operations", "requests", "bytes")
+        if large[name] > MAX_GROWTH * small[name]
+    ]:
         growth = ", ".join(f"{large[name] / small[name]:.0f} times the {name}" for name in exceeded)
         raise Violation(Invariant.COST, exceeded[0], f"{SCALE} times the size needs {growth}")
 
@@ -60,7 +67,18 @@ class Driver:
         stage.listen(self.on_message)
         environment = {"HAWSER_URL": meter.url, "CLOCK_OFFSET": str(stage.node.offset_file)}
         threads = SCALE * plan["size"] + 2
-        stage.python("worker", "-m", "hawserdb.durable", "work", "app", "--threads", threads, "--ttl", TTL, env=environment)
+        stage.python(
+            "worker",
+            "-m",
+            "hawserdb.durable",
+            "work",
+            "app",
+            "--threads",
+            threads,
+            "--ttl",
+            TTL,
+            env=environment,
+        )
 
     def on_message(self, message: dict[str, Any]) -> None:
         if "holds" in message:
@@ -78,12 +96,19 @@ class Driver:
         for index, part in enumerate(self.plan["parts"]):
             kind = kind_of(part, is_async="async" in self.plan)
             self.wait(f"part {index}", lambda index=index: (n, index) in self.passed)
-            if drive := {"pause": self.pause, "messages": self.receive, "gather": self.gather, "children": self.join}.get(kind):
+            if drive := {
+                "pause": self.pause,
+                "messages": self.receive,
+                "gather": self.gather,
+                "children": self.join,
+            }.get(kind):
                 drive(part, index)
             self.stage.count(f"parts ({kind})")
         self.await_state(self.id, "done")
         costs = self.costs() - before
-        self.stage.note(f"size {n}: {dict(costs)}, of which a busy machine excuses {dict(self.excused)}")
+        self.stage.note(
+            f"size {n}: {dict(costs)}, of which a busy machine excuses {dict(self.excused)}"
+        )
         if not costs["requests"]:
             raise RuntimeError("the meter has recognised no request")
         return costs, self.excused
@@ -92,8 +117,12 @@ class Driver:
         return self.meter.read() + Costs(operations=self.operations)
 
     def wait(self, goal: str, is_reached: Callable[[], object]) -> None:
-        violation = Violation(Invariant.PROGRESS, "part", f"the run of size {self.n} has not reached {goal}")
-        self.stage.until(lambda: None if is_reached() else violation, extra=self.n)  # a wait may include n operations
+        violation = Violation(
+            Invariant.PROGRESS, "part", f"the run of size {self.n} has not reached {goal}"
+        )
+        self.stage.until(
+            lambda: None if is_reached() else violation, extra=self.n
+        )  # a wait may include n operations
 
     def is_in(self, run_id: str, state: str) -> bool:
         status = durable.status(run_id, hawser=self.stage.hawser)
@@ -125,7 +154,11 @@ class Driver:
 
     def receive(self, part: dict[str, Any], index: int) -> None:
         with self.gate(part, index):
-            self.deliver(part, index, lambda place: durable.send(self.id, f"message {place[2]}", hawser=self.client))
+            self.deliver(
+                part,
+                index,
+                lambda place: durable.send(self.id, f"message {place[2]}", hawser=self.client),
+            )
 
     def join(self, part: dict[str, Any], index: int) -> None:
         places, wait = [(self.n, index, number) for number in range(self.n)], part.get("wait")
@@ -143,7 +176,9 @@ class Driver:
             for place in places:
                 self.wait(f"the child {place}", lambda place=place: place in self.children)
                 if wait:
-                    self.await_state(self.children[place], "sleeping" if wait == "sleep" else "waiting")
+                    self.await_state(
+                        self.children[place], "sleeping" if wait == "sleep" else "waiting"
+                    )
             self.deliver(part, index, end)
 
     @contextlib.contextmanager
@@ -166,7 +201,9 @@ class Driver:
             return
         since = time.monotonic()
         for place in places:
-            while not (has_left := self.is_in(self.id, "sleeping")) and time.monotonic() < since + GAP:
+            while (
+                not (has_left := self.is_in(self.id, "sleeping")) and time.monotonic() < since + GAP
+            ):
                 time.sleep(GAP / 8)
             checked, before = time.monotonic(), self.costs()
             end(place)

@@ -74,22 +74,46 @@ def child(run, wait, *place):
 
 def generate(rng: random.Random) -> Plan:
     plan: Plan = {"async": True} if rng.random() < 0.6 else {}
-    kinds = ["steps", "sleeps", "stream", "pause", "messages", "children", "children", "children", *["gather"] * 2 * len(plan)]
+    kinds = [
+        "steps",
+        "sleeps",
+        "stream",
+        "pause",
+        "messages",
+        "children",
+        "children",
+        "children",
+        *["gather"] * 2 * len(plan),
+    ]
     parts = [_part(rng, kind) for kind in rng.choices(kinds, k=rng.choice([1, 1, 2, 3]))]
-    is_quick = len(parts) == 1 and "one_by_one" not in parts[0]  # a larger size shows growth that fixed costs hide
+    is_quick = (
+        len(parts) == 1 and "one_by_one" not in parts[0]
+    )  # a larger size shows growth that fixed costs hide
     return plan | {"size": rng.choice([3, 10]) if is_quick else 3, "parts": parts}
 
 
 def _part(rng: random.Random, kind: str) -> dict[str, Any]:
-    options = {"steps": ["streams"], "messages": ["one_by_one"], "children": ["one_by_one", "gathered"]}.get(kind, [])
-    part: dict[str, Any] = {"kind": kind} | {option: True for option in options if rng.random() < 0.5}
-    if kind in ("pause", "children") and rng.random() < 0.5:  # a parent polls its children whenever the clock advances
+    options = {
+        "steps": ["streams"],
+        "messages": ["one_by_one"],
+        "children": ["one_by_one", "gathered"],
+    }.get(kind, [])
+    part: dict[str, Any] = {"kind": kind} | {
+        option: True for option in options if rng.random() < 0.5
+    }
+    if (
+        kind in ("pause", "children") and rng.random() < 0.5
+    ):  # a parent polls its children whenever the clock advances
         part["wait"] = "ask" if "one_by_one" in part else rng.choice(["ask", "sleep"])
     return part
 
 
 def sources(plan: Plan) -> dict[str, str]:
-    lines = [line for index, part in enumerate(plan["parts"]) for line in _lines(part, index, is_async="async" in plan)]
+    lines = [
+        line
+        for index, part in enumerate(plan["parts"])
+        for line in _lines(part, index, is_async="async" in plan)
+    ]
     body = "".join(f"    {line}\n" for line in [*lines, 'report(n, "end")'])
     return {"app.py": f"{HEAD}{'async ' if 'async' in plan else ''}def main(run, n):\n{body}"}
 
@@ -101,11 +125,19 @@ def kind_of(part: dict[str, Any], *, is_async: bool) -> str:
 
 def _lines(part: dict[str, Any], index: int, *, is_async: bool) -> list[str]:
     """Return the lines of a part. The place of an operation is the size, the index of its part, and its number."""
-    kind, wait, place = kind_of(part, is_async=is_async), "await " if is_async else "", f"n, {index}, i"
+    kind, wait, place = (
+        kind_of(part, is_async=is_async),
+        "await " if is_async else "",
+        f"n, {index}, i",
+    )
     key, child = f'f"{index} {{i}}"', f'child, "{part.get("wait", "step")}", {place}'
 
     def each(operation: str, *more: str) -> list[str]:
-        return ["for i in range(n):", f"    {wait}counted({operation})", *(f"    {line}" for line in more)]
+        return [
+            "for i in range(n):",
+            f"    {wait}counted({operation})",
+            *(f"    {line}" for line in more),
+        ]
 
     def gathered(operation: str) -> list[str]:
         return [f"await asyncio.gather(*(reporting({operation}, {place}) for i in range(n)))"]
@@ -118,7 +150,11 @@ def _lines(part: dict[str, Any], index: int, *, is_async: bool) -> list[str]:
     elif kind == "stream":
         lines = each("run.stream(i)")
     elif kind == "pause":
-        lines = [f"{wait}counted(run.sleep({HOUR}))" if part.get("wait") == "sleep" else f'{wait}counted(run.ask("Pass {index}?"))']
+        lines = [
+            f"{wait}counted(run.sleep({HOUR}))"
+            if part.get("wait") == "sleep"
+            else f'{wait}counted(run.ask("Pass {index}?"))'
+        ]
     elif kind == "messages":
         lines = each("run.receive()", f"report({place})")
     elif kind == "gather":

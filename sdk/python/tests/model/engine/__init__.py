@@ -22,9 +22,14 @@ def play(plan: Plan, stage: Stage) -> None:
         raise Invalid
     for workflow in programs.workflows_of(plan["workflows"]):
         edited = int(bool(programs.edits_of(workflow)))
-        versions, seed = [0, edited, 0 if programs.rolls_back(plan) else edited], len(plan["events"])
+        versions, seed = (
+            [0, edited, 0 if programs.rolls_back(plan) else edited],
+            len(plan["events"]),
+        )
         for first in itertools.count(1):
-            world = World(workflow, seed, {first, first + random.Random(first).randint(1, 30)}, versions)
+            world = World(
+                workflow, seed, {first, first + random.Random(first).randint(1, 30)}, versions
+            )
             try:
                 world.play()
             except Exception:

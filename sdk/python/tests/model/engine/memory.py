@@ -83,7 +83,11 @@ class Task:
 def function_of(op):
     if op["kind"] == "child" or op.get("style") == "named":
         return f":{op.get('old_id', op['id'])}"
-    return "services:Service.check" if op.get("style") == "object" and op["kind"] == "step" else f"{op['home']}:{op['name']}"
+    return (
+        "services:Service.check"
+        if op.get("style") == "object" and op["kind"] == "step"
+        else f"{op['home']}:{op['name']}"
+    )
 
 
 def line_of(op):
@@ -124,26 +128,43 @@ class Process:
     """One execution of the run. It is also the engine's view of the program."""
 
     def __init__(self, world):
-        self.world, self.run, self.reference, self.rng = world, world.run, world.reference, world.rng
+        self.world, self.run, self.reference, self.rng = (
+            world,
+            world.run,
+            world.reference,
+            world.rng,
+        )
         self.journal, version = Journal(world.stored), world.versions[0]
         reopen(self.journal, retry=False)
         self.execution = Execution(str(next(world.numbers)), version, 0)
         self.reference.begin("run", "run", self.execution)
         self.ops, self.is_async = self.run.ops(version), bool(world.workflow.get("async"))
         defined = [*programs.operations(self.run.body(version))]
-        defined += [op for op in self.run.ops().values() if op["id"] not in self.ops and (op.get("kept") or op["kind"] == "child")]
+        defined += [
+            op
+            for op in self.run.ops().values()
+            if op["id"] not in self.ops and (op.get("kept") or op["kind"] == "child")
+        ]
         functions = {function_of(op) for op in defined if op["kind"] in ("step", "pool", "child")}
         functions |= {function_of(op) for op in self.ops.values() if op.get("is_key")}
         self.decorated = {function_of(op) for op in defined if op.get("style")}
         lines = {line_of(op) for op in self.ops.values() if op["kind"] in programs.WAITS}
         code = Code(f"v{version}", functions.__contains__, lines.__contains__)
         self.engine = Engine(self.journal, code, Settings(3, 60), f"{self.execution.id}.", 0)
-        self.labels, self.racing = set(), []  # of the running tasks; the tasks that continue in a random order
+        self.labels, self.racing = (
+            set(),
+            [],
+        )  # of the running tasks; the tasks that continue in a random order
         self.ended = set()  # the labels of the other tasks
         self.tasks, self.posted, self.started, self.clock = [], {}, {}, 0.0
-        self.pending, self.timers = [], {}  # the slow work that the world has yet to end, and the time of each wait
+        self.pending, self.timers = (
+            [],
+            {},
+        )  # the slow work that the world has yet to end, and the time of each wait
         self.listeners = self.connections = self.calls = 0
-        self.shares_object = not programs.edits_of(world.workflow)  # its calls change that object, and a replay does not
+        self.shares_object = not programs.edits_of(
+            world.workflow
+        )  # its calls change that object, and a replay does not
         world.trace.append(f"version {version}")
 
     @property
@@ -160,11 +181,20 @@ class Process:
             while self.settle() and not main.is_done:
                 self.move_world()
             self.world.is_over = True
-            unread = len(self.journal.about.get("inbox", ())) + len(self.world.messages) - self.journal.about.get("read", 0)
+            unread = (
+                len(self.journal.about.get("inbox", ()))
+                + len(self.world.messages)
+                - self.journal.about.get("read", 0)
+            )
             if unread < len(self.run.inbox):
-                raise self.run.violation(Invariant.MESSAGES, "lost", f"{self.run.inbox[0]} has vanished")
+                raise self.run.violation(
+                    Invariant.MESSAGES, "lost", f"{self.run.inbox[0]} has vanished"
+                )
         except Failure as failure:
-            self.journal.about["failed"], self.journal.questions["Retry?"] = [*failure.args], {"kind": FAILED, "answer": "again"}
+            self.journal.about["failed"], self.journal.questions["Retry?"] = (
+                [*failure.args],
+                {"kind": FAILED, "answer": "again"},
+            )
             self.world.stored, self.run.retry = self.journal.encode(), "due"
         except Stop:
             pass
@@ -175,13 +205,18 @@ class Process:
         """Count a saved message as received: it stays consumed, even if a deploy removes its receive."""
         stored = Journal(self.world.stored)
         for step, op in self.started.items():
-            if self.run.inbox and (stored.step(step.key) or {}).get("result") == self.run.inbox[0][0]:
+            if (
+                self.run.inbox
+                and (stored.step(step.key) or {}).get("result") == self.run.inbox[0][0]
+            ):
                 self.saw(op, self.run.inbox[0][0])
 
     def settle(self):
         """Run the tasks until none is ready, and the engine has nothing more to do until the world moves."""
         for _ in range(10 * MAX_IDLE):
-            while task := next((task for task in self.tasks if not task.is_done and task.is_ready()), None):
+            while task := next(
+                (task for task in self.tasks if not task.is_done and task.is_ready()), None
+            ):
                 task.is_ready = next(task.flow, None)
                 task.is_done = task.is_ready is None
                 if task.is_done:
@@ -196,7 +231,11 @@ class Process:
             self.feed(self.engine.root, events.Idle(self))
             if self.pending and not self.posted:
                 return True
-        raise self.run.violation(Invariant.PROGRESS, "stuck", f"the engine holds {[step.key for step in self.engine.root.held]}")
+        raise self.run.violation(
+            Invariant.PROGRESS,
+            "stuck",
+            f"the engine holds {[step.key for step in self.engine.root.held]}",
+        )
 
     def move_world(self):
         """End some slow work. Without any, send a message or advance the clock, and perhaps do both during a suspension."""
@@ -216,7 +255,9 @@ class Process:
             if self.listeners and rng.random() < 0.5:
                 world.send()
             else:
-                self.reference.now = max(math.ceil(min(self.timers.values()) / HOUR) + 1, self.reference.now)
+                self.reference.now = max(
+                    math.ceil(min(self.timers.values()) / HOUR) + 1, self.reference.now
+                )
         if suspends:
             raise Stop
 
@@ -230,7 +271,13 @@ class Process:
     # The interpreter. Each method is a generator that yields the condition under which its task continues.
 
     def spawn(self, parent, label, flow, *args):
-        task = Task(parent.previous if self.is_async else "", parent.handles, bool(self.tasks), label, is_ready=lambda: True)
+        task = Task(
+            parent.previous if self.is_async else "",
+            parent.handles,
+            bool(self.tasks),
+            label,
+            is_ready=lambda: True,
+        )
         self.labels.add(label)
         task.flow = flow(task, *args)
         self.tasks.append(task)
@@ -260,7 +307,10 @@ class Process:
         self.reference.saw(self.run, self.execution, op, outcome)
 
     def gather(self, task, op):
-        tasks = [self.spawn(task, f"{op['id']}.{number}", self.body, branch) for number, branch in enumerate(op["branches"])]
+        tasks = [
+            self.spawn(task, f"{op['id']}.{number}", self.body, branch)
+            for number, branch in enumerate(op["branches"])
+        ]
         yield lambda: all(each.is_done for each in tasks)
 
     def pool(self, task, op):
@@ -275,11 +325,17 @@ class Process:
                 yield from self.body(task, [step])
                 task.key = self.run.records[step["id"]].outcomes[0]
 
-        tasks = [self.spawn(task, f"{op['id']}.{number}", item, member) for number, member in enumerate(op["body"])]
+        tasks = [
+            self.spawn(task, f"{op['id']}.{number}", item, member)
+            for number, member in enumerate(op["body"])
+        ]
         yield lambda: all(each.is_done for each in tasks)
 
     def race(self, task, op):
-        tasks = {member["id"]: self.spawn(task, member["id"], self.body, [member]) for member in op["body"]}
+        tasks = {
+            member["id"]: self.spawn(task, member["id"], self.body, [member])
+            for member in op["body"]
+        }
         yield lambda: any(each.is_done for each in tasks.values())
         winner = next(name for name, each in tasks.items() if each.is_done)
         for each in tasks.values():
@@ -294,34 +350,71 @@ class Process:
 
     def ask(self, task, op):
         text, branch = f"{op['id']}?", Branch(task.label, self.labels, self.ended)
-        self.feed(self.engine.root, events.Asked(text, task.previous, bool(task.handles), task.is_side, branch))
+        self.feed(
+            self.engine.root,
+            events.Asked(text, task.previous, bool(task.handles), task.is_side, branch),
+        )
         task.previous, asked = name_of_question(text), self.journal.questions.setdefault(text, {})
         if "answer" not in asked:
             withdraw_unreached(self.engine.shared)
-            self.run.records[op["id"]].answers = [asked.setdefault("answer", f"answer {next(self.world.numbers)}")]
+            self.run.records[op["id"]].answers = [
+                asked.setdefault("answer", f"answer {next(self.world.numbers)}")
+            ]
             self.world.stored = self.journal.encode()
             raise Stop
         return asked["answer"]
         yield
 
     def operation(self, task, op):
-        fields = {"previous": task.previous, "handles": task.handles, "is_side": task.is_side, "is_async": self.is_async}
+        fields = {
+            "previous": task.previous,
+            "handles": task.handles,
+            "is_side": task.is_side,
+            "is_async": self.is_async,
+        }
         fields["branch"] = Branch(task.label, self.labels, self.ended)
         kind, source = Kind(op["kind"]), op.get("pool", op)
         if op["kind"] in programs.WAITS:
-            name = f"(sleep {programs.key_of(op)})" if op.get("key") else SLEEP if kind is Kind.SLEEP else RECEIVE
-            fields |= {"deadline": Deadline(op["hours"] * HOUR), "default": {"result": None}, "line": line_of(op)}
+            name = (
+                f"(sleep {programs.key_of(op)})"
+                if op.get("key")
+                else SLEEP
+                if kind is Kind.SLEEP
+                else RECEIVE
+            )
+            fields |= {
+                "deadline": Deadline(op["hours"] * HOUR),
+                "default": {"result": None},
+                "line": line_of(op),
+            }
             return Operation(kind, name, "key" in op, "none", lambda _: False, **fields)
         function, has_key = function_of(source), kind is Kind.STEP and not op.get("style")
         has_new_argument = op.get("edit") == "argument" and "old_id" in op
-        name = op["old_id" if has_new_argument else "id"] if has_key and not op.get("is_key") else function.partition(":")[2]
+        name = (
+            op["old_id" if has_new_argument else "id"]
+            if has_key and not op.get("is_key")
+            else function.partition(":")[2]
+        )
         args = op["id"] + task.key if "pool" in op else "chain" if has_new_argument else "rope"
         if function.startswith("services:"):
-            state = f"counter {self.calls % 2}" if self.shares_object and not task.is_side else op["id"]
+            state = (
+                f"counter {self.calls % 2}" if self.shares_object and not task.is_side else op["id"]
+            )
             fields["origin"] = Origin(state=state, owner=state)
         elif op.get("style"):
-            fields["origin"] = Origin(namesakes=sorted(each for each in self.decorated if each.endswith(f":{name}")))
-        return Operation(kind, name, has_key, args, lambda _: False, function, once=bool(op.get("once")), **fields)
+            fields["origin"] = Origin(
+                namesakes=sorted(each for each in self.decorated if each.endswith(f":{name}"))
+            )
+        return Operation(
+            kind,
+            name,
+            has_key,
+            args,
+            lambda _: False,
+            function,
+            once=bool(op.get("once")),
+            **fields,
+        )
 
     # The driver.
 
@@ -330,7 +423,11 @@ class Process:
         self.feed(step, events.Reached())
         driver = self.drive(step, op)
         for is_ready in driver:
-            yield lambda is_ready=is_ready: is_ready() or (task.is_cancelled and not step.is_cancelled)
+            yield (
+                lambda is_ready=is_ready: (
+                    is_ready() or (task.is_cancelled and not step.is_cancelled)
+                )
+            )
             if task.is_cancelled and not step.is_cancelled:
                 self.feed(step, events.Cancelled({}))
                 if step not in self.started:
@@ -374,14 +471,20 @@ class Process:
             case commands.ReadClock():
                 return events.Time(world.now)
             case commands.SetTimer() | commands.Listen():
-                return (yield from self.wait(step, command.due or 0, isinstance(command, commands.Listen)))
+                return (
+                    yield from self.wait(
+                        step, command.due or 0, isinstance(command, commands.Listen)
+                    )
+                )
             case commands.ReadInbox():
                 self.read_inbox()
             case commands.Call():
                 self.calls += step.op.origin.state.startswith("counter")
                 return (yield from self.call(op))
             case commands.NameChild():
-                return events.ChildNamed({"child": command.record.get("child") or f"{op['id']} {next(world.numbers)}"})
+                return events.ChildNamed(
+                    {"child": command.record.get("child") or f"{op['id']} {next(world.numbers)}"}
+                )
             case commands.StartChild():
                 self.reference.begin(f"run/{op['id']}", step.base["child"], Execution("", 0, 0))
             case commands.AwaitChild():
@@ -405,7 +508,10 @@ class Process:
         return about["inbox"]
 
     def call(self, op):
-        call, record = Call(f"{op['id']}#{next(self.world.numbers)}", 0, self.execution.id, 0), self.run.records[op["id"]]
+        call, record = (
+            Call(f"{op['id']}#{next(self.world.numbers)}", 0, self.execution.id, 0),
+            self.run.records[op["id"]],
+        )
         self.reference.call(self.run, op, call)
         yield from self.slowly()
         call.is_held, call.failure = False, None if record.has_failed else op.get("failure")
@@ -419,6 +525,8 @@ class Process:
             self.run.repeats += 1
             return events.Answer("again", {})
         if not self.run.may_ask_about_replay():
-            raise self.run.violation(Invariant.QUESTIONS, "needless", f"it asks: {command.question}")
+            raise self.run.violation(
+                Invariant.QUESTIONS, "needless", f"it asks: {command.question}"
+            )
         self.world.is_over = True  # the reference does not follow a person's decision
         raise Stop

@@ -31,7 +31,12 @@ def generate(rng: random.Random) -> Plan:
 def prepare() -> None:
     """Build the reader of the manual's page, and import LangGraph and LangChain once. Plans and their servers are forked."""
     typescript_package()
-    for name in ("model.graphs.player", "langchain.agents", "langchain.agents.middleware", "langgraph.cache.memory"):
+    for name in (
+        "model.graphs.player",
+        "langchain.agents",
+        "langchain.agents.middleware",
+        "langgraph.cache.memory",
+    ):
         importlib.import_module(name)
 
 

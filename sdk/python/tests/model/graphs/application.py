@@ -69,7 +69,9 @@ def wait(coroutine: Coroutine[Any, Any, Any]) -> Any:
 class Application:
     """One version of the program, compiled with a saver."""
 
-    def __init__(self, path: pathlib.Path, saver: Any, *, is_async: bool, rebuilds_context: bool = False) -> None:
+    def __init__(
+        self, path: pathlib.Path, saver: Any, *, is_async: bool, rebuilds_context: bool = False
+    ) -> None:
         spec: Any = importlib.util.spec_from_file_location("app", path)
         spec.loader.exec_module(module := importlib.util.module_from_spec(spec))
         self.graph, self._is_async = module.build(saver), is_async
@@ -100,7 +102,9 @@ class Application:
             # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of two runs.
             if state.next and (age or state.metadata["source"] not in ("fork", "update")):
                 place = f"step {state.metadata['step']} before {sorted(state.next)}"
-                found.setdefault(f"{place} with {kit.texts(state.values.get('messages', []))}", state.config)
+                found.setdefault(
+                    f"{place} with {kit.texts(state.values.get('messages', []))}", state.config
+                )
         return found
 
     def perform(self, request: Part) -> None:
@@ -118,9 +122,13 @@ class Application:
         config["configurable"] |= request.get("configurable", {})
         config |= {key: request[key] for key in ("metadata", "recursion_limit") if key in request}
         options = {key: request[key] for key in ("context", "durability") if key in request}
-        options |= {f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)}
+        options |= {
+            f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)
+        }
         shows_updates = any(fault["at"] == "breakpoint" for fault in request.get("faults", []))
-        (self._stream if shows_updates else self.invoke)(self.input_of(request), config, control=self.control, **options)
+        (self._stream if shows_updates else self.invoke)(
+            self.input_of(request), config, control=self.control, **options
+        )
 
     def _answer(self, request: Part) -> None:
         """Answer a question as the console does, and resume the thread without the arguments of the request."""
@@ -128,12 +136,18 @@ class Application:
         body = {"version": agent.show().head, "answer": self.input_of(request).resume}
         self._saver.hawser.call("POST", "answers/" + agent.name, body=json.dumps(body).encode())
         with contextlib.closing(self._saver.answered()) as configs:
-            config = next(each for each in configs if str(each["configurable"]["thread_id"]) == str(request["thread"]))
+            config = next(
+                each
+                for each in configs
+                if str(each["configurable"]["thread_id"]) == str(request["thread"])
+            )
         self.invoke(None, config, **self.options(config))
 
     def has_old_answer(self, request: Part) -> bool:
         """Report whether the newest checkpoint keeps an answer without an id. LangGraph gives it to any further question."""
-        writes = self._saver.get_tuple(self.graph.get_state(config_of(request)).config).pending_writes
+        writes = self._saver.get_tuple(
+            self.graph.get_state(config_of(request)).config
+        ).pending_writes
         return any(channel == "__resume__" and not task.strip("0-") for task, channel, _ in writes)
 
     def invoke(self, *arguments: Any, **options: Any) -> None:
@@ -163,19 +177,34 @@ class Application:
         """Return the input of the graph for a request."""
         if request["kind"] == "message":
             return {"messages": [HumanMessage(human_text(request))]}
-        questions = self.graph.get_state(config_of(request)).interrupts if request["kind"] == "continue" else ()
-        approval = {"decisions": [{"type": "approve"}]}  # for LangChain's middleware, whose questions are dicts
+        questions = (
+            self.graph.get_state(config_of(request)).interrupts
+            if request["kind"] == "continue"
+            else ()
+        )
+        approval = {
+            "decisions": [{"type": "approve"}]
+        }  # for LangChain's middleware, whose questions are dicts
         answers = {
-            each.id: f"yes to {each.value} in event {request['number']}" if isinstance(each.value, str) else approval
+            each.id: f"yes to {each.value} in event {request['number']}"
+            if isinstance(each.value, str)
+            else approval
             for each in questions
         }
         if not answers:
             return None
-        return Command(resume=answers if len(answers) > 1 or "by_id" in request else answers.popitem()[1])
+        return Command(
+            resume=answers if len(answers) > 1 or "by_id" in request else answers.popitem()[1]
+        )
 
     def _edit(self, request: Part) -> list[Any]:
         if request["change"] == "correct":
             return [HumanMessage(human_text(request))]
         old = kit.last_answer(self.graph.get_state(config_of(request)).values.get("messages", []))
         text = f"<edited in event {request['number']}>"
-        return [AIMessage(text, id=each.id) if request["change"] == "replace" else RemoveMessage(each.id) for each in old]
+        return [
+            AIMessage(text, id=each.id)
+            if request["change"] == "replace"
+            else RemoveMessage(each.id)
+            for each in old
+        ]

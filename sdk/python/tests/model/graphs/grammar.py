@@ -24,8 +24,32 @@ from model.plans import Plan
 Part = dict[str, Any]
 
 OPTIONAL = (
-    *("async", "stream", "writers", "takeover", "store_context", "before", "after", "retry", "cache", "tool", "send", "memory"),
-    *("thread", "context", "configurable", "metadata", "recursion_limit", "durability", "outage", "by_id", "faults", "elsewhere"),
+    *(
+        "async",
+        "stream",
+        "writers",
+        "takeover",
+        "store_context",
+        "before",
+        "after",
+        "retry",
+        "cache",
+        "tool",
+        "send",
+        "memory",
+    ),
+    *(
+        "thread",
+        "context",
+        "configurable",
+        "metadata",
+        "recursion_limit",
+        "durability",
+        "outage",
+        "by_id",
+        "faults",
+        "elsewhere",
+    ),
     "console",
 )
 
@@ -45,8 +69,26 @@ STREAM_FEATURES = {
     "parallel": 4,
     "outage": 7,
 }
-FAULT_FEATURES = {"config": 5, "overlap": 4, "node": 2, "one-writer": 1, "compiled-breakpoint": 5, "request-breakpoint": 6}
-UNUSUAL_IDS = ["team/7", "issue#12", "zoë", "50%", "a?b", "..", "ends in a space ", "user:1@example.com", "x" * 300, 7]
+FAULT_FEATURES = {
+    "config": 5,
+    "overlap": 4,
+    "node": 2,
+    "one-writer": 1,
+    "compiled-breakpoint": 5,
+    "request-breakpoint": 6,
+}
+UNUSUAL_IDS = [
+    "team/7",
+    "issue#12",
+    "zoë",
+    "50%",
+    "a?b",
+    "..",
+    "ends in a space ",
+    "user:1@example.com",
+    "x" * 300,
+    7,
+]
 CRASHES = ["kill", "kill", "kill", "pause", "pause", "drain"]
 
 
@@ -79,9 +121,17 @@ class Generator:
         self._rng, self._numbers = rng, itertools.count(1)
         self._streams = rng.random() < 0.55
         self._has_faults = not self._streams or rng.random() < 0.5
-        weights = FEATURES | (STREAM_FEATURES if self._streams else {}) | (FAULT_FEATURES if self._has_faults else {})
+        weights = (
+            FEATURES
+            | (STREAM_FEATURES if self._streams else {})
+            | (FAULT_FEATURES if self._has_faults else {})
+        )
         self._features = set(
-            rng.choices(list(weights), list(weights.values()), k=rng.randint(2, 5) if self._has_faults else rng.randint(1, 4))
+            rng.choices(
+                list(weights),
+                list(weights.values()),
+                k=rng.randint(2, 5) if self._has_faults else rng.randint(1, 4),
+            )
         )
 
         if "console" in self._features:
@@ -100,7 +150,11 @@ class Generator:
         plan: Plan = {"graph": self._blocks(rng.randint(2, 3), depth=0)}
         if self._uses("agent", 0.3):
             plan["graph"] = [self._agent()]
-        options = {"async": rng.random() < 0.4, "stream": self._streams, "writers": self._uses("one-writer") and "one"}
+        options = {
+            "async": rng.random() < 0.4,
+            "stream": self._streams,
+            "writers": self._uses("one-writer") and "one",
+        }
         options["takeover"] = self._has_faults and rng.choice([None, None, "function", "loop"])
         options["store_context"] = self._uses("config", 0.5)
         plan |= {key: value for key, value in options.items() if value}
@@ -109,21 +163,38 @@ class Generator:
         ids = ["chat-2", *([rng.choice(UNUSUAL_IDS)] * 2 if self._uses("unusual-id") else [])]
         plan["events"] = []
         for turn in range(rng.randint(2, 3)):
-            thread = {"thread": rng.choice(ids)} if turn and rng.random() < (0.8 if self._uses("cache") else 0.5) else {}
+            thread = (
+                {"thread": rng.choice(ids)}
+                if turn and rng.random() < (0.8 if self._uses("cache") else 0.5)
+                else {}
+            )
             thread = {"thread": ids[-1]} if self._uses("unusual-id", 0.5) else thread
             plan["events"] += [{**event, **thread} for event in self._turn(plan)]
         return plan
 
-    def _blocks(self, count: int, depth: int, *, is_retried: bool = False, is_parallel: bool = False) -> list[Part]:
+    def _blocks(
+        self, count: int, depth: int, *, is_retried: bool = False, is_parallel: bool = False
+    ) -> list[Part]:
         """Return blocks in a chain. ``is_retried`` means that an enclosing node has a retry policy."""
         blocks = []
         for _ in range(count):
             if depth < 2 and not is_parallel and self._uses("parallel", 0.5):
                 # If a node fails, the fate of its siblings depends on timing. So each branch retries by itself.
-                branches = [self._node(depth + 1, is_retried=False, is_parallel=True) for _ in range(self._rng.randint(2, 3))]
-                blocks.append(self._part("parallel", body=branches, **({"send": True} if self._uses("send", 0.7) else {})))
+                branches = [
+                    self._node(depth + 1, is_retried=False, is_parallel=True)
+                    for _ in range(self._rng.randint(2, 3))
+                ]
+                blocks.append(
+                    self._part(
+                        "parallel",
+                        body=branches,
+                        **({"send": True} if self._uses("send", 0.7) else {}),
+                    )
+                )
             elif not depth and self._uses("loop", 0.4):
-                blocks.append(self._part("loop", body=self._blocks(self._rng.randint(1, 2), depth + 1)))
+                blocks.append(
+                    self._part("loop", body=self._blocks(self._rng.randint(1, 2), depth + 1))
+                )
             else:
                 blocks.append(self._node(depth, is_retried=is_retried, is_parallel=is_parallel))
         return blocks
@@ -138,10 +209,14 @@ class Generator:
         inside = {"is_retried": is_retried or bool(policy), "is_parallel": is_parallel}
         if depth < 2 and self._uses("subgraph", 0.25):
             memory = {"memory": True} if not depth and not policy and rng.random() < 0.3 else {}
-            return self._part("subgraph", body=self._blocks(2, depth + 1, **inside), **policy, **memory)
+            return self._part(
+                "subgraph", body=self._blocks(2, depth + 1, **inside), **policy, **memory
+            )
         actions = [self._part("say")] if rng.random() < 0.8 else []
         kinds = {"ask": "ask", "redact": "redact", "whisper": "whisper"}
-        kinds["rewrite"] = rng.choice(["write", "draft", "replace", "write" if is_parallel else "remove"])
+        kinds["rewrite"] = rng.choice(
+            ["write", "draft", "replace", "write" if is_parallel else "remove"]
+        )
         actions += [self._part(kind) for feature, kind in kinds.items() if self._uses(feature, 0.4)]
         if depth < 2 and self._uses("subgraph", 0.3):
             actions.append(self._part("call", body=self._blocks(2, depth + 1, **inside)))
@@ -152,8 +227,14 @@ class Generator:
 
     def _agent(self) -> Part:
         kinds = {"redact": "pii", "rewrite": "guardrail", "ask": "approval"}
-        middleware = [self._part(kind) for feature, kind in kinds.items() if self._uses(feature, 0.8) or self._rng.random() < 0.15]
-        return self._part("agent", body=middleware, **({"tool": True} if self._rng.random() < 0.7 else {}))
+        middleware = [
+            self._part(kind)
+            for feature, kind in kinds.items()
+            if self._uses(feature, 0.8) or self._rng.random() < 0.15
+        ]
+        return self._part(
+            "agent", body=middleware, **({"tool": True} if self._rng.random() < 0.7 else {})
+        )
 
     def _breakpoint(self, plan: Plan) -> Part:
         names = list(root_nodes(plan["graph"]))
@@ -164,13 +245,25 @@ class Generator:
         """Yield a user's message, and the events that follow it."""
         rng = self._rng
         yield self._request(plan, "message", topic=rng.choice(["ropes", "ropes", "ropes", "knots"]))
-        may_stop = self._features & {"ask", "agent", "outage", "compiled-breakpoint", "request-breakpoint"}
+        may_stop = self._features & {
+            "ask",
+            "agent",
+            "outage",
+            "compiled-breakpoint",
+            "request-breakpoint",
+        }
         for _ in range(rng.choice([0, 2, 2, 3, 3, 4]) if may_stop else 0):
             if self._uses("deploy", 0.2):
                 yield self._deploy(plan)
             if self._uses("edit", 0.2):
                 yield {"kind": "edit", "change": "replace"}
-            way = "console" if self._uses("console", 0.7) else "by_id" if self._uses("ask", 0.2) else ""
+            way = (
+                "console"
+                if self._uses("console", 0.7)
+                else "by_id"
+                if self._uses("ask", 0.2)
+                else ""
+            )
             yield self._request(plan, "continue", **({way: True} if way else {}))
         if self._uses("edit", 0.6):
             yield {"kind": "edit", "change": rng.choice(["replace", "remove", "correct"])}
@@ -187,22 +280,38 @@ class Generator:
         rng, request = self._rng, {"kind": kind, **fields}
         options = {
             "context": {"user": "anna"},
-            "configurable": rng.choice([{"tools": ["search"]}, {"budget": {"euros": 5}, "model": "small"}]),
+            "configurable": rng.choice(
+                [{"tools": ["search"]}, {"budget": {"euros": 5}, "model": "small"}]
+            ),
             "metadata": rng.choice([{"trace": "t-1"}, {"model": "label"}]),
-            "recursion_limit": 50 if self._uses("parallel") else rng.choice([2, 50, 50]),  # a parallel node must not fail
+            "recursion_limit": 50
+            if self._uses("parallel")
+            else rng.choice([2, 50, 50]),  # a parallel node must not fail
         }
         if rng.random() < 0.3:
             request["configurable"] = {"model": "small", "attempts": 3}
         request |= {key: value for key, value in options.items() if self._uses("config", 0.4)}
-        if durability := rng.choice(["sync", "async", "exit"]) if self._uses("durability") else rng.choice(["sync", None]):
+        if (
+            durability := rng.choice(["sync", "async", "exit"])
+            if self._uses("durability")
+            else rng.choice(["sync", None])
+        ):
             request["durability"] = durability
         if self._uses("request-breakpoint", 0.7):
             request |= self._breakpoint(plan)
-        parts = [part for part in walk(plan["graph"], into_parallel=False) if part["kind"] in ("node", "say")]
+        parts = [
+            part
+            for part in walk(plan["graph"], into_parallel=False)
+            if part["kind"] in ("node", "say")
+        ]
         if parts and self._uses("outage", 0.2 if kind == "continue" else 0.7):
-            request["outage"] = parts[max(rng.randrange(len(parts)) for _ in range(2))]["name"]  # more often a late part
+            request["outage"] = parts[max(rng.randrange(len(parts)) for _ in range(2))][
+                "name"
+            ]  # more often a late part
         if self._has_faults and rng.random() < (0.4 if kind == "continue" else 0.7):
-            request["faults"] = self._faults(has_breakpoint=bool({"before", "after"} & {*plan, *request}))
+            request["faults"] = self._faults(
+                has_breakpoint=bool({"before", "after"} & {*plan, *request})
+            )
         return request
 
     def _faults(self, *, has_breakpoint: bool) -> list[Part]:
@@ -213,7 +322,10 @@ class Generator:
         if self._uses("node", 0.8):
             kinds.insert(rng.randint(0, len(kinds)), rng.choice(["kill-node", "pause-node"]))
         if self._uses("overlap", 0.8):
-            kinds = [*kinds[: rng.randint(0 if self._uses("one-writer") else 1, 2)], rng.choice(["message", "message", "edit"])]
+            kinds = [
+                *kinds[: rng.randint(0 if self._uses("one-writer") else 1, 2)],
+                rng.choice(["message", "message", "edit"]),
+            ]
         faults: list[Part] = [{"kind": kind, "at": rng.randrange(60)} for kind in kinds]
         if faults[-1]["kind"] in ("message", "edit") and rng.random() < 0.6:
             faults[-1]["elsewhere"] = True

@@ -23,7 +23,14 @@ from langgraph.runtime import get_runtime
 from model import clients
 
 SECRET = "ada@example.com"  # only models whose text must stay out of the stream write this address
-KEYS = ("model", "attempts", "tools", "budget", "trace", "user")  # the keys of configurable and metadata that requests use
+KEYS = (
+    "model",
+    "attempts",
+    "tools",
+    "budget",
+    "trace",
+    "user",
+)  # the keys of configurable and metadata that requests use
 
 IN_REQUEST = contextvars.ContextVar("in request", default=False)  # false in a takeover
 
@@ -54,7 +61,14 @@ def texts(messages: Sequence[BaseMessage]) -> list[str]:
 
 def topic(messages: Sequence[BaseMessage]) -> str:
     """Return the topic of the user's newest message."""
-    return next((message.text.split()[1] for message in reversed(messages) if message.text.startswith("about ")), "")
+    return next(
+        (
+            message.text.split()[1]
+            for message in reversed(messages)
+            if message.text.startswith("about ")
+        ),
+        "",
+    )
 
 
 def last_answer(messages: Sequence[BaseMessage]) -> list[BaseMessage]:
@@ -77,10 +91,19 @@ def _call(name: str, messages: Sequence[BaseMessage], flags: dict[str, bool]) ->
         "recursion_limit": config.get("recursion_limit"),
         "durability": given.get("__pregel_durability"),
     }
-    root = {"checkpoint": given["checkpoint_map"][""], "task": given["checkpoint_ns"].partition(":")[0]}
+    root = {
+        "checkpoint": given["checkpoint_map"][""],
+        "task": given["checkpoint_ns"].partition(":")[0],
+    }
     namespace = given["checkpoint_ns"].rpartition("|")[0]
     innermost = {"graph": namespace, "step": given["checkpoint_map"].get(namespace)}
-    call = {"type": "call", "name": name, "input": texts(messages), "config": seen, "is_takeover": not IN_REQUEST.get()}
+    call = {
+        "type": "call",
+        "name": name,
+        "input": texts(messages),
+        "config": seen,
+        "is_takeover": not IN_REQUEST.get(),
+    }
     return call | root | innermost | flags
 
 
@@ -119,22 +142,37 @@ class Model(BaseChatModel):
 
     def _first(self, messages: list[BaseMessage]) -> ChatGenerationChunk:
         if self.tool and messages[-1].type != "tool":
-            call = {"name": self.tool, "args": "{}", "id": f"{self.tool}-{len(messages)}", "index": 0}
+            call = {
+                "name": self.tool,
+                "args": "{}",
+                "id": f"{self.tool}-{len(messages)}",
+                "index": 0,
+            }
             return ChatGenerationChunk(message=AIMessageChunk("", tool_call_chunks=[call]))
         if self.is_cached:
-            return ChatGenerationChunk(message=AIMessageChunk(text := f"<cached {self.name} on {topic(messages)}>", id=text))
+            return ChatGenerationChunk(
+                message=AIMessageChunk(
+                    text := f"<cached {self.name} on {topic(messages)}>", id=text
+                )
+            )
         return ChatGenerationChunk(message=AIMessageChunk(f"<{self.name} answers "))
 
     def _rest(self, messages: list[BaseMessage], number: int) -> ChatGenerationChunk:
         address = f" for {SECRET} only" if self.is_private else ""
-        return ChatGenerationChunk(message=AIMessageChunk(f"{len(messages)} messages in event {number}{address}>"))
+        return ChatGenerationChunk(
+            message=AIMessageChunk(f"{len(messages)} messages in event {number}{address}>")
+        )
 
-    def _stream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> Iterator[ChatGenerationChunk]:
+    def _stream(
+        self, messages: list[BaseMessage], *_: Any, **__: Any
+    ) -> Iterator[ChatGenerationChunk]:
         yield (first := self._first(messages))
         if first.text and not self.is_cached:
             yield self._rest(messages, report(str(self.name), messages, is_model=True))
 
-    async def _astream(self, messages: list[BaseMessage], *_: Any, **__: Any) -> AsyncIterator[ChatGenerationChunk]:
+    async def _astream(
+        self, messages: list[BaseMessage], *_: Any, **__: Any
+    ) -> AsyncIterator[ChatGenerationChunk]:
         yield (first := self._first(messages))
         if first.text and not self.is_cached:
             yield self._rest(messages, await areport(str(self.name), messages, is_model=True))

@@ -28,13 +28,28 @@ from model.invariants import Invariant, Violation
 from model.plans import Plan
 from model.stage import Stage
 
-SHORT_TTL, LONG_TTL = 1, 3  # seconds; the short TTL is for servers whose lease a later fault may end
+SHORT_TTL, LONG_TTL = (
+    1,
+    3,
+)  # seconds; the short TTL is for servers whose lease a later fault may end
 MAX_TAKEOVERS = 3  # at one checkpoint, as the manual states
 OVERLAP_NUMBER = 100  # is added to an event's number for the request that overlaps the event
 # These waits, in seconds, only make an order of events likely. Every order is correct.
 PEER_WAIT, OVERLAP_WAIT, LOCKED_WAIT, NODE_PAUSE = 2, 6, 0.3, SHORT_TTL
-MESSAGE_ERRORS = ("", "Outage", "GraphRecursionError")  # any other error of a new run is a mistake of the generator
-ARGUMENTS = ("context", "configurable", "metadata", "recursion_limit", "durability", "before", "after")
+MESSAGE_ERRORS = (
+    "",
+    "Outage",
+    "GraphRecursionError",
+)  # any other error of a new run is a mistake of the generator
+ARGUMENTS = (
+    "context",
+    "configurable",
+    "metadata",
+    "recursion_limit",
+    "durability",
+    "before",
+    "after",
+)
 ENDS_SERVER = ("kill", "pause", "drain")
 
 
@@ -70,7 +85,13 @@ class Player:
         stage.listen(self._handle)
         try:
             with stage.lock:  # the handler must know a server before its first message
-                for number in range(1 + sum(len(event.get("faults", [])) + (event["kind"] == "deploy") for event in events)):
+                for number in range(
+                    1
+                    + sum(
+                        len(event.get("faults", [])) + (event["kind"] == "deploy")
+                        for event in events
+                    )
+                ):
                     self._spares.append(server := Server(f"server{number}", stage.folder))
                     self._servers[server.pid] = server
             self._saver = HawserSaver(stage.hawser)
@@ -107,13 +128,19 @@ class Player:
             self._target, self._held = None, message
             stage.lock.notify_all()
             stage.hold(lambda: self._held is not message and server not in self._paused)
-        elif server and message.get("is_model") and self._plan.get("stream"):  # let parallel models overlap
+        elif (
+            server and message.get("is_model") and self._plan.get("stream")
+        ):  # let parallel models overlap
             stage.lock.notify_all()
-            stage.lock.wait_for(lambda: self._held or run.peers(message) >= self._expected.peers(message), PEER_WAIT)
+            stage.lock.wait_for(
+                lambda: self._held or run.peers(message) >= self._expected.peers(message), PEER_WAIT
+            )
         return run.respond(request, message) if message["type"] == "call" else None
 
     def _observe(self, server: Server, call: Part) -> None:
-        self._stage.note(f"    {server.name} calls {call['name']}{' in a takeover' if call['is_takeover'] else ''}")
+        self._stage.note(
+            f"    {server.name} calls {call['name']}{' in a takeover' if call['is_takeover'] else ''}"
+        )
         if call["is_takeover"]:
             self._actual.is_taken_over = True
             if server is self._server and call["checkpoint"] < self._floor:
@@ -140,15 +167,35 @@ class Player:
         plan, node, server = self._plan, self._stage.node, self._spares.pop(0)
         later = [
             *self._faults,
-            *(fault for event in plan["events"][self._request["number"] :] for fault in event.get("faults", [])),
+            *(
+                fault
+                for event in plan["events"][self._request["number"] :]
+                for fault in event.get("faults", [])
+            ),
         ]
         options = {key: plan[key] for key in ("stream", "writers", "store_context") if key in plan}
-        options["ttl"] = SHORT_TTL if any(fault["kind"] in ("kill", "pause", "pause-node") for fault in later) else LONG_TTL
-        settings = {"url": node.url, "clock": str(node.offset_file), "path": str(self._path), "async": "async" in plan}
+        options["ttl"] = (
+            SHORT_TTL
+            if any(fault["kind"] in ("kill", "pause", "pause-node") for fault in later)
+            else LONG_TTL
+        )
+        settings = {
+            "url": node.url,
+            "clock": str(node.offset_file),
+            "path": str(self._path),
+            "async": "async" in plan,
+        }
         settings["rebuilds"] = self._rebuilds_context
         with self._stage.lock:
             self._server = server if takes_over else self._server
-            self._send(server, {**settings, "saver": options, "takeover": takes_over and plan.get("takeover", "resume")})
+            self._send(
+                server,
+                {
+                    **settings,
+                    "saver": options,
+                    "takeover": takes_over and plan.get("takeover", "resume"),
+                },
+            )
         return server
 
     def _send(self, server: Server, message: Part) -> None:
@@ -176,7 +223,11 @@ class Player:
         """Describe the agent of the current thread. It is the first agent that appears after the thread's first request."""
         hawser, thread = self._stage.hawser, str(self._request["thread"])
         if thread not in self._agents:
-            names = [each.name for each in hawser.agents("langgraph") if each.version and each.name.count("/") == 1]
+            names = [
+                each.name
+                for each in hawser.agents("langgraph")
+                if each.version and each.name.count("/") == 1
+            ]
             if not (new := set(names) - set(self._agents.values())):
                 return None
             (self._agents[thread],) = new
@@ -187,10 +238,15 @@ class Player:
 
     def _is_idle(self) -> bool:
         """Report whether the request has ended, and the thread neither has a takeover nor waits for one."""
-        if self._requested is self._server and self._request["number"] not in self._requested.outcomes:
+        if (
+            self._requested is self._server
+            and self._request["number"] not in self._requested.outcomes
+        ):
             return False
         agent = self._agent()
-        return not (agent and agent.version and (agent.owner or "hawser.lease" in agent.version.labels))
+        return not (
+            agent and agent.version and (agent.owner or "hawser.lease" in agent.version.labels)
+        )
 
     # Events
 
@@ -198,7 +254,9 @@ class Player:
         """Return the request for an event, or None if the event does not apply to its thread."""
         request = {"thread": "chat-1", **event, "number": number}
         view = self._reference.view(request)
-        if str(request["thread"]) in self._retired or (event["kind"] != "message" and view.step is None):
+        if str(request["thread"]) in self._retired or (
+            event["kind"] != "message" and view.step is None
+        ):
             return None
         if event["kind"] == "continue" and not (view.next or view.questions):
             return None
@@ -206,23 +264,31 @@ class Player:
             if not (origins := list(self._reference.origins(request))):
                 return None
             request["origin"] = origins[event["back"] % len(origins)]
-        if "context" in event and self._rebuilds_context:  # the program rebuilds the context from this key
+        if (
+            "context" in event and self._rebuilds_context
+        ):  # the program rebuilds the context from this key
             request["configurable"] = {**event.get("configurable", {}), **event["context"]}
         last = self._last.get(str(request["thread"]))
         if request.pop("console", False) and last and len(view.questions) == 1 and not view.failed:
             # The reference passes the arguments of the run that has asked, and the server must find them in the thread.
-            request = {key: request[key] for key in request if key not in (*ARGUMENTS, "by_id")} | {"console": True}
+            request = {key: request[key] for key in request if key not in (*ARGUMENTS, "by_id")} | {
+                "console": True
+            }
             request |= {key: last[key] for key in ARGUMENTS if key in last}
             self._stage.count("answer in the console")
         if "by_id" in request or len(view.questions) > 1:
             # LangGraph would use an old answer for a new question, whereas a takeover asks that question.
-            request["faults"] = [] if self._reference.has_old_answer(request) else request.get("faults", [])
+            request["faults"] = (
+                [] if self._reference.has_old_answer(request) else request.get("faults", [])
+            )
         self._last[str(request["thread"])] = request
         return request
 
     def _play(self, request: Part) -> None:
         stage, thread = self._stage, str(request["thread"])
-        stage.note(f"event {request['number']}: { {key: request[key] for key in request if key not in ('number', 'faults')} }")
+        stage.note(
+            f"event {request['number']}: { {key: request[key] for key in request if key not in ('number', 'faults')} }"
+        )
         stage.count(request["kind"])
         before = self._reference.view(request)
         with stage.lock:
@@ -245,9 +311,15 @@ class Player:
         stage.count("takeover", actual.is_taken_over)
         actual.view = self._observer.view(request)
         labels = agent.version.labels if (agent := self._agent()) and agent.version else {}
-        actual.has_failed_outside_nodes = labels.get("status") == "failed" and set(actual.view.failed) <= set(before.failed)
+        actual.has_failed_outside_nodes = labels.get("status") == "failed" and set(
+            actual.view.failed
+        ) <= set(before.failed)
         outcome = self._requested.outcomes.get(request["number"])
-        is_cut_short = outcome and actual.is_interrupted and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
+        is_cut_short = (
+            outcome
+            and actual.is_interrupted
+            and (outcome["is_refusal"] or outcome["error"] == "GraphDrained")
+        )
         actual.outcome = None if is_cut_short else outcome
         if self._is_declined(labels) or self._is_locked_out():
             self._retired.add(thread)
@@ -255,49 +327,89 @@ class Player:
         if self._has_overlap:
             self._retired.add(thread)
             if lost := [text for text in self._accepted if text not in actual.view.messages]:
-                raise Violation(Invariant.MESSAGES, "erased", f"{lost} was accepted, but the thread is {actual.view}")
+                raise Violation(
+                    Invariant.MESSAGES,
+                    "erased",
+                    f"{lost} was accepted, but the thread is {actual.view}",
+                )
         else:
             compare(request, expected, actual)
             self._check_results(start.checkpoint["id"] if start else "")
         if actual.may_repeat or self._has_overlap:
             self._cut_short.add(thread)
         # After a crash, a run that fails still withholds the answers that the crashed run has not sent.
-        if "stream" in self._plan and thread in self._agents and not (actual.view.failed and thread in self._cut_short):
+        if (
+            "stream" in self._plan
+            and thread in self._agents
+            and not (actual.view.failed and thread in self._cut_short)
+        ):
             readers.check(self._saver, request["thread"], self._agents[thread], actual.view)
             stage.count("stream checked")
 
     def _check_results(self, start: str) -> None:
         """Check that the history has the writes of each step that has ended since the checkpoint ``start``."""
-        if self._request.get("durability") == "exit" or self._actual.may_repeat:  # a crash loses late writes
+        if (
+            self._request.get("durability") == "exit" or self._actual.may_repeat
+        ):  # a crash loses late writes
             return
-        config: Any = {"configurable": {**config_of(self._request)["configurable"], "checkpoint_ns": ""}}
-        listed = {each.checkpoint["id"]: each for each in self._saver.list(config) if each.checkpoint["id"] > start}
+        config: Any = {
+            "configurable": {**config_of(self._request)["configurable"], "checkpoint_ns": ""}
+        }
+        listed = {
+            each.checkpoint["id"]: each
+            for each in self._saver.list(config)
+            if each.checkpoint["id"] > start
+        }
         for child in listed.values():
-            parent = child.parent_config and listed.get(child.parent_config["configurable"]["checkpoint_id"])
+            parent = child.parent_config and listed.get(
+                child.parent_config["configurable"]["checkpoint_id"]
+            )
             if parent and child.metadata["source"] == "loop":
                 read: Any = self._saver.get_tuple(parent.config)
-                if not parent.pending_writes or len(read.pending_writes) != len(parent.pending_writes):
+                if not parent.pending_writes or len(read.pending_writes) != len(
+                    parent.pending_writes
+                ):
                     message = f"the history lacks the writes of step {child.metadata['step']}"
                     raise Violation(Invariant.STATE, "results", message)
         with contextlib.suppress(NotFound):  # the check of the streams reports a wrong agent
             versions = self._saver.agent(self._request["thread"]).versions() if listed else ()
-            self._stage.count("carried writes", len(listed.keys() & {version.labels.get("carries") for version in versions}))
+            self._stage.count(
+                "carried writes",
+                len(listed.keys() & {version.labels.get("carries") for version in versions}),
+            )
 
     def _is_declined(self, labels: Mapping[str, str]) -> bool:
         """Report whether the thread is listed as no longer resumed. Raise a violation unless it has a reason for that."""
         if (crashes := labels.get("hawser.crashed")) is None:
             return False
-        is_exhausted = crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS  # claims have expired on a busy machine
-        lacks_context = "context" in self._request and not self._rebuilds_context and "store_context" not in self._plan
-        if not is_exhausted and not (lacks_context and "context" in labels.get("hawser.declined", "")):
-            raise Violation(Invariant.PROGRESS, "declined", f"no server resumes a thread with the labels {labels}")
+        is_exhausted = (
+            crashes.isdecimal() and int(crashes) > MAX_TAKEOVERS
+        )  # claims have expired on a busy machine
+        lacks_context = (
+            "context" in self._request
+            and not self._rebuilds_context
+            and "store_context" not in self._plan
+        )
+        if not is_exhausted and not (
+            lacks_context and "context" in labels.get("hawser.declined", "")
+        ):
+            raise Violation(
+                Invariant.PROGRESS,
+                "declined",
+                f"no server resumes a thread with the labels {labels}",
+            )
         self._stage.count("takeovers exhausted" if is_exhausted else "takeover declined")
         return True
 
     def _is_locked_out(self) -> bool:
         """Report whether the lock of a killed server has outlasted the wait of the request, as it can on a busy machine."""
-        outcome, has_killed = self._actual.outcome, any(server.is_killed for server in self._servers.values())
-        is_refused = bool(outcome and outcome["error"] == "ConcurrentRun" and not self._actual.calls)
+        outcome, has_killed = (
+            self._actual.outcome,
+            any(server.is_killed for server in self._servers.values()),
+        )
+        is_refused = bool(
+            outcome and outcome["error"] == "ConcurrentRun" and not self._actual.calls
+        )
         return is_refused and has_killed and "writers" in self._plan
 
     # Faults
@@ -307,12 +419,22 @@ class Player:
         request, expected = self._request, self._expected
         assert expected.outcome
         faults = list(request.get("faults", []))
-        has_renamed = any(event.get("change") == "rename" for event in self._plan["events"][: request["number"]])
-        if has_renamed and request["kind"] != "message":  # a takeover skips a thread whose next node is not in its graph
+        has_renamed = any(
+            event.get("change") == "rename" for event in self._plan["events"][: request["number"]]
+        )
+        if (
+            has_renamed and request["kind"] != "message"
+        ):  # a takeover skips a thread whose next node is not in its graph
             faults = []
-        if request.get("durability") == "exit":  # such a run saves nothing that could survive a crash
-            faults = [fault for fault in faults if fault["kind"] in ("drain", "kill-node", "pause-node")]
-        self._candidates = sorted(expected.calls, key=lambda call: (call["checkpoint"], call["task"]))
+        if (
+            request.get("durability") == "exit"
+        ):  # such a run saves nothing that could survive a crash
+            faults = [
+                fault for fault in faults if fault["kind"] in ("drain", "kill-node", "pause-node")
+            ]
+        self._candidates = sorted(
+            expected.calls, key=lambda call: (call["checkpoint"], call["task"])
+        )
         self._faults, self._requested, head = faults, self._server, self._head()
         self._aim()
         self._send(self._server, request)
@@ -351,21 +473,30 @@ class Player:
         def is_lost() -> bool:
             return bool(call.get("is_takeover") and (agent := self._agent()) and not agent.owner)
 
-        self._until("the run does not save its checkpoint", lambda: self._is_saved(call, head) or is_lost())
+        self._until(
+            "the run does not save its checkpoint", lambda: self._is_saved(call, head) or is_lost()
+        )
         return self._is_saved(call, head)
 
     def _is_saved(self, call: Part, head: int) -> bool:
         """Report whether LangGraph's background saves have reached the step of a call. An earlier crash may lose the request."""
         if call["type"] == "breakpoint":
             return True
-        config: Any = {"configurable": {**config_of(self._request)["configurable"], "checkpoint_id": call["checkpoint"]}}
+        config: Any = {
+            "configurable": {
+                **config_of(self._request)["configurable"],
+                "checkpoint_id": call["checkpoint"],
+            }
+        }
         return self._head() > head and self._saver.get_tuple(config) is not None
 
     def _inject(self, fault: Part, call: Part) -> None:
         stage, kind, server = self._stage, fault["kind"], self._server
         is_overlap = kind in ("message", "edit")
         # With writers="any", two ordinary runs may erase each other's work, as with other checkpointers.
-        if (is_overlap and not (call.get("is_takeover") or "writers" in self._plan)) or (kind == "wake" and not self._paused):
+        if (is_overlap and not (call.get("is_takeover") or "writers" in self._plan)) or (
+            kind == "wake" and not self._paused
+        ):
             self._aim()
             self._release()
             return
@@ -430,16 +561,28 @@ class Player:
     def _overlap(self, fault: Part) -> None:
         """Write to the thread during a call, and release the call. The second writer may proceed, wait or be refused."""
         stage, number = self._stage, self._request["number"] + OVERLAP_NUMBER
-        second = {"kind": fault["kind"], "topic": "nuts", "change": "correct", "thread": self._request["thread"], "number": number}
-        self._accepted = [text for text in self._observer.view(second).messages if text.startswith("human: about")]
+        second = {
+            "kind": fault["kind"],
+            "topic": "nuts",
+            "change": "correct",
+            "thread": self._request["thread"],
+            "number": number,
+        }
+        self._accepted = [
+            text for text in self._observer.view(second).messages if text.startswith("human: about")
+        ]
         self._has_overlap = True
         server = self._start(takes_over=False) if "elsewhere" in fault else self._server
         self._send(server, second)
         with stage.lock:
             is_locked = "writers" in self._plan and fault["kind"] == "message"
-            stage.lock.wait_for(lambda: number in server.outcomes, LOCKED_WAIT if is_locked else OVERLAP_WAIT)
+            stage.lock.wait_for(
+                lambda: number in server.outcomes, LOCKED_WAIT if is_locked else OVERLAP_WAIT
+            )
         self._release()
         self._until("the second request does not end", lambda: number in server.outcomes)
-        stage.note(f"  the second request ends with {server.outcomes[number]['error'] or 'success'}")
+        stage.note(
+            f"  the second request ends with {server.outcomes[number]['error'] or 'success'}"
+        )
         if not server.outcomes[number]["error"]:
             self._accepted.append(f"human: {human_text(second)}")

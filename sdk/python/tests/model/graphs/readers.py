@@ -30,14 +30,30 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
 
     A run stores all its events before it ends, so this function waits for nothing.
     """
-    answers = [text for message in view.messages if message.startswith("ai: ") and (text := message.removeprefix("ai: "))]
-    agent = saver.agent(thread) if hasattr(saver, "agent") else saver.hawser.agent(f"langgraph/{thread}")  # 0.3.0 lacks the call
+    answers = [
+        text
+        for message in view.messages
+        if message.startswith("ai: ") and (text := message.removeprefix("ai: "))
+    ]
+    agent = (
+        saver.agent(thread)
+        if hasattr(saver, "agent")
+        else saver.hawser.agent(f"langgraph/{thread}")
+    )  # 0.3.0 lacks the call
     count = _count(saver, agent.name)
     if not count and _count(saver, stored_as):
-        raise Violation(Invariant.STREAMS, "name", f"the stream {agent.name!r} is empty; the text is in {stored_as!r}")
+        raise Violation(
+            Invariant.STREAMS,
+            "name",
+            f"the stream {agent.name!r} is empty; the text is in {stored_as!r}",
+        )
     events = _follow(agent, count)
     if any(SECRET in event.value for event in events if event.type == "chunk"):
-        raise Violation(Invariant.STREAMS, "leak", "the stream contains the text of a model with the tag nostream")
+        raise Violation(
+            Invariant.STREAMS,
+            "leak",
+            "the stream contains the text of a model with the tag nostream",
+        )
     steps: dict[str, str] = {}
     for event in events:
         if event.type == "chunk":
@@ -45,14 +61,24 @@ def check(saver: HawserSaver, thread: Any, stored_as: str, view: View) -> None:
         elif event.type == "reset":
             steps.pop(event.step, None)
     last = {event.step: event.type for event in events}
-    if view.failed or view.questions:  # the text of an unfinished step of the graph is still a preview
+    if (
+        view.failed or view.questions
+    ):  # the text of an unfinished step of the graph is still a preview
         _compare("".join(text for step, text in steps.items() if last[step] == "commit"), answers)
         return
     _compare("".join(steps.values()), answers)
     if count and (shown := _page(agent, count)) != "".join(answers):
-        raise Violation(Invariant.STREAMS, "page", f"the manual's page shows {shown!r} for the answers {answers}")
+        raise Violation(
+            Invariant.STREAMS,
+            "page",
+            f"the manual's page shows {shown!r} for the answers {answers}",
+        )
     if uncommitted := [step for step in steps if last[step] != "commit"]:
-        raise Violation(Invariant.STREAMS, "commit", f"the thread has saved the steps {uncommitted}, which have no commit")
+        raise Violation(
+            Invariant.STREAMS,
+            "commit",
+            f"the thread has saved the steps {uncommitted}, which have no commit",
+        )
 
 
 def _compare(shown: str, answers: list[str]) -> None:
@@ -94,11 +120,23 @@ def _follow(agent: Agent, count: int) -> list[StreamEvent]:
 
 def _page(agent: Agent, count: int) -> str:
     """Run the manual's page in Node.js, and return its text after ``count`` events."""
-    page = MANUAL.read_text(encoding="utf-8").split("## Read in a browser")[1].split("```js\n")[1].split("```")[0]
+    page = (
+        MANUAL.read_text(encoding="utf-8")
+        .split("## Read in a browser")[1]
+        .split("```js\n")[1]
+        .split("```")[0]
+    )
     env = {**os.environ, "STREAM_URL": agent.sign_stream().url, "STREAM_EVENTS": str(count)}
     command = ["node", "--import", BROWSER.as_uri(), "--input-type=module"]
     result = subprocess.run(
-        command, input=page, cwd=typescript_package(), env=env, capture_output=True, text=True, timeout=PAGE_TIMEOUT, check=False
+        command,
+        input=page,
+        cwd=typescript_package(),
+        env=env,
+        capture_output=True,
+        text=True,
+        timeout=PAGE_TIMEOUT,
+        check=False,
     )
     if result.returncode:
         raise RuntimeError(f"the page of {MANUAL} has failed: {result.stderr}")

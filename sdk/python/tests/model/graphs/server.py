@@ -34,12 +34,16 @@ SCAN = 0.2  # seconds between two calls of ``saver.unfinished``
 class Server:
     """A forked process. The world's lock guards ``inbox`` and the fields that the server's messages set."""
 
-    def __init__(self, name: str, folder: pathlib.Path, serve: Callable[[Part], None] | None = None) -> None:
+    def __init__(
+        self, name: str, folder: pathlib.Path, serve: Callable[[Part], None] | None = None
+    ) -> None:
         self.name, self._log = name, folder / f"{name}.log"
         self.inbox: list[Part] = []
         self.outcomes: dict[int, Part] = {}  # of the requests that have ended, by number
         self.is_draining = self.is_killed = False
-        self._process = multiprocessing.get_context("fork").Process(target=_main, args=(self._log, serve or _serve))
+        self._process = multiprocessing.get_context("fork").Process(
+            target=_main, args=(self._log, serve or _serve)
+        )
         self._process.start()
         self.pid = self._process.pid
 
@@ -66,12 +70,18 @@ def outcome_of(application: Application, request: Part) -> Part:
     try:
         application.perform(request)
     except Exception as error:
-        return {"error": type(error).__name__, "is_refusal": isinstance(error, HawserError), "trace": traceback.format_exc()}
+        return {
+            "error": type(error).__name__,
+            "is_refusal": isinstance(error, HawserError),
+            "trace": traceback.format_exc(),
+        }
     return {"error": "", "is_refusal": False, "trace": ""}
 
 
 def _main(log: pathlib.Path, serve: Callable[[Part], None]) -> None:
-    os.setpgid(0, 0)  # if the test is killed, the kernel sends SIGHUP to a paused process in an orphaned group
+    os.setpgid(
+        0, 0
+    )  # if the test is killed, the kernel sends SIGHUP to a paused process in an orphaned group
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     descriptor = os.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     os.dup2(descriptor, 1)
@@ -91,12 +101,17 @@ def _serve(settings: Part) -> None:
     hostclock.follow(pathlib.Path(settings["clock"]))
     saver = HawserSaver(Hawser(settings["url"], timeout=120), **settings["saver"])
     application = Application(
-        pathlib.Path(settings["path"]), saver, is_async=settings["async"], rebuilds_context=settings["rebuilds"]
+        pathlib.Path(settings["path"]),
+        saver,
+        is_async=settings["async"],
+        rebuilds_context=settings["rebuilds"],
     )
     is_stopping, requests = threading.Event(), list[threading.Thread]()
 
     def perform(request: Part) -> None:
-        clients.send({"type": "outcome", "number": request["number"], **outcome_of(application, request)})
+        clients.send(
+            {"type": "outcome", "number": request["number"], **outcome_of(application, request)}
+        )
 
     def receive() -> None:
         try:
@@ -126,7 +141,9 @@ def _take_over(application: Application, saver: HawserSaver, settings: Part) -> 
     graph, is_async, is_stopped = application.graph, settings["async"], threading.Event()
 
     def run(config: Any) -> Any:
-        return (graph.ainvoke if is_async else graph.invoke)(None, config, **application.options(config))
+        return (graph.ainvoke if is_async else graph.invoke)(
+            None, config, **application.options(config)
+        )
 
     def scan() -> None:
         while not is_stopped.wait(SCAN):

@@ -16,7 +16,21 @@ from typing import Any
 from model.plans import Plan
 
 OPTIONAL = frozenset(
-    {"concurrency", "hours", "keyed", "shared", "to", "style", "backoff", "count", "pick", "outcome", "overlap", "stale", "long"}
+    {
+        "concurrency",
+        "hours",
+        "keyed",
+        "shared",
+        "to",
+        "style",
+        "backoff",
+        "count",
+        "pick",
+        "outcome",
+        "overlap",
+        "stale",
+        "long",
+    }
 )
 
 TENANTS = "abc"
@@ -53,11 +67,18 @@ class _Grammar:
     def __init__(self, rng: random.Random) -> None:
         self.rng = rng
         self.on = {name for name, probability in FEATURES.items() if rng.random() < probability}
-        if "script" in self.on and rng.random() < 0.8:  # limits do not apply to the run of a script, only to its children
+        if (
+            "script" in self.on and rng.random() < 0.8
+        ):  # limits do not apply to the run of a script, only to its children
             self.on.add("children")
-        names = [f"w{number}" for number in range(rng.choice([2, 2, 3] if "children" in self.on else [1, 1, 2]))]
+        names = [
+            f"w{number}"
+            for number in range(rng.choice([2, 2, 3] if "children" in self.on else [1, 1, 2]))
+        ]
         self.limits = {id_: self.limit(id_) for id_ in ("x", "y")[: rng.randint(1, len(names))]}
-        self.workflows = [self.workflow(name, names[index + 1 :]) for index, name in enumerate(names)]
+        self.workflows = [
+            self.workflow(name, names[index + 1 :]) for index, name in enumerate(names)
+        ]
         self.runs = 0
 
     def maybe(self, feature: str, probability: float = 0.7) -> bool:
@@ -71,40 +92,71 @@ class _Grammar:
         weights = {"start": 2, "release": 4, "advance": 1 + ("rate" in self.on)}
         weights |= dict.fromkeys(self.on & {"script", "cancel", "deploy"}, 2)
         weights |= {"answer": 1.5} if "ask" in self.on else {}
-        weights |= dict.fromkeys(self.on & {"worker", "terminate", "kill", "pause", "outage", "restore"}, 1.5)
+        weights |= dict.fromkeys(
+            self.on & {"worker", "terminate", "kill", "pause", "outage", "restore"}, 1.5
+        )
         weights |= {"retry": 2} if "fatal" in self.on else {}
         weights |= {"resume": 1} if "pause" in self.on else {}
         weights |= {"rollback": 0.5} if "deploy" in self.on else {}
         weights |= {"retire": 1} if {"deploy", "overlap"} <= self.on else {}
-        kinds = rng.choices(sorted(weights), [weights[kind] for kind in sorted(weights)], k=rng.randint(4, 12))
+        kinds = rng.choices(
+            sorted(weights), [weights[kind] for kind in sorted(weights)], k=rng.randint(4, 12)
+        )
         kinds[:0] = ["script" if self.maybe("script") else "start", *["start"] * rng.randint(0, 2)]
         if self.maybe("deploy"):  # while there is a backlog
             kinds.insert(rng.randint(1, 2), "deploy")
         for _ in range(1 + bool(self.on & {"kill", "pause"})):
-            kinds.insert(rng.randint(1, 5) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker")
+            kinds.insert(
+                rng.randint(1, 5) if self.on & {"deploy", "script"} else rng.randint(0, 2), "worker"
+            )
         return plan | {"events": [event for kind in kinds if (event := self.event(kind))]}
 
     def limit(self, id_: str) -> dict[str, Any]:
-        limit: dict[str, Any] = {"hours": self.rng.choice([1, 2, 4])} if self.maybe("rate", 0.9) else {}
+        limit: dict[str, Any] = (
+            {"hours": self.rng.choice([1, 2, 4])} if self.maybe("rate", 0.9) else {}
+        )
         if not limit or self.rng.random() < 0.4:
             limit["concurrency"] = self.rng.choice([1, 1, 2, 2, 3])
-        return limit | ({"keyed": True} if self.maybe("keyed", 0.9) else {}) | ({"shared": id_} if self.maybe("shared") else {})
+        return (
+            limit
+            | ({"keyed": True} if self.maybe("keyed", 0.9) else {})
+            | ({"shared": id_} if self.maybe("shared") else {})
+        )
 
     def changed(self, id_: str) -> dict[str, Any]:
         """Return a limit after a deploy: with one other option, replaced, or removed."""
         rng, limit = self.rng, self.limits[id_]
         numbers = [option for option in ("concurrency", "hours", "hours") if option in limit]
-        change = rng.choice([*numbers * 4, "shared", "keyed", "replace", "remove"]) if numbers else "replace"
+        change = (
+            rng.choice([*numbers * 4, "shared", "keyed", "replace", "remove"])
+            if numbers
+            else "replace"
+        )
         if change in ("replace", "remove"):
             return self.limit(id_) if change == "replace" else {}
-        values = {"concurrency": [1, 2, 4], "hours": [0, 0, 1, 4], "shared": [id_, id_ + "2"], "keyed": [True, False]}[change]
-        return limit | {change: rng.choice([value for value in values if value != limit.get(change)])}
+        values = {
+            "concurrency": [1, 2, 4],
+            "hours": [0, 0, 1, 4],
+            "shared": [id_, id_ + "2"],
+            "keyed": [True, False],
+        }[change]
+        return limit | {
+            change: rng.choice([value for value in values if value != limit.get(change)])
+        }
 
     def workflow(self, name: str, later: list[str]) -> dict[str, Any]:
         rng = self.rng
-        body: list[dict[str, Any]] = [{"kind": kind} for kind in ("step", "sleep", "ask") if self.maybe(kind, 0.6)]
+        body: list[dict[str, Any]] = [
+            {"kind": kind} for kind in ("step", "sleep", "ask") if self.maybe(kind, 0.6)
+        ]
         if later and self.maybe("children", 0.9 if name == "w0" else 0.3):
-            body.append({"kind": "children", "workflow": rng.choice(later), "count": rng.randint(2, 4 if name == "w0" else 2)})
+            body.append(
+                {
+                    "kind": "children",
+                    "workflow": rng.choice(later),
+                    "count": rng.randint(2, 4 if name == "w0" else 2),
+                }
+            )
         rng.shuffle(body)
         workflow = {"name": name, "limit": rng.choice(sorted(self.limits)), "body": body}
         workflow |= {"style": rng.choice(["thread", "coroutine"])} if self.maybe("async") else {}
@@ -113,19 +165,37 @@ class _Grammar:
     def size(self, name: str) -> int:
         """Return the number of runs that one start of a workflow leads to."""
         body = next(workflow["body"] for workflow in self.workflows if workflow["name"] == name)
-        return 1 + sum(operation["count"] * self.size(operation["workflow"]) for operation in body if "workflow" in operation)
+        return 1 + sum(
+            operation["count"] * self.size(operation["workflow"])
+            for operation in body
+            if "workflow" in operation
+        )
 
     def event(self, kind: str) -> dict[str, Any] | None:
         rng, event = self.rng, {"kind": kind}
         name = "w0" if rng.random() < 0.7 else rng.choice(self.workflows)["name"]
         if kind in ("start", "script"):
-            count = min(rng.choice([1, 2, 3, 6, 9]) if kind == "start" else 1, (MAX_RUNS - self.runs) // self.size(name))
+            count = min(
+                rng.choice([1, 2, 3, 6, 9]) if kind == "start" else 1,
+                (MAX_RUNS - self.runs) // self.size(name),
+            )
             self.runs += count * self.size(name)
-            event |= {"workflow": name, "tenant": rng.choice(TENANTS), **({"count": count} if count > 1 else {})}
+            event |= {
+                "workflow": name,
+                "tenant": rng.choice(TENANTS),
+                **({"count": count} if count > 1 else {}),
+            }
             return event | ({"stale": True} if self.maybe("deploy", 0.2) else {}) if count else None
         if kind == "release":
             event |= {"pick": rng.randrange(8), "count": rng.choice([1, 1, 2, 4])}
-            return event | next(({"outcome": outcome} for outcome in ("fatal", "transient") if self.maybe(outcome, 0.6)), {})
+            return event | next(
+                (
+                    {"outcome": outcome}
+                    for outcome in ("fatal", "transient")
+                    if self.maybe(outcome, 0.6)
+                ),
+                {},
+            )
         if kind == "deploy":
             id_ = next(workflow["limit"] for workflow in self.workflows if workflow["name"] == name)
             self.limits[id_] = self.changed(id_)
@@ -133,10 +203,15 @@ class _Grammar:
         if kind in ("deploy", "rollback"):
             return event | ({"overlap": True} if self.maybe("overlap") else {})
         return event | {
-            "worker": {"threads": rng.choice([1, 1, 1, 2, 2, 4, 8]) + 2 * ("cancel" in self.on)},  # a cancel frees no thread
+            "worker": {
+                "threads": rng.choice([1, 1, 1, 2, 2, 4, 8]) + 2 * ("cancel" in self.on)
+            },  # a cancel frees no thread
             "advance": {"hours": rng.choice([1, 1, 2, 4])},
             "outage": {"how": rng.choice(["kill", "pause"]), "long": rng.random() < 0.5},
             "retry": rng.choice([{"pick": rng.randrange(8)}, {"prefix": True}]),
             "cancel": {"pick": rng.randrange(8), "held": rng.random() < 0.7},
-            **{other: {"pick": rng.randrange(8)} for other in ("answer", "terminate", "kill", "pause")},
+            **{
+                other: {"pick": rng.randrange(8)}
+                for other in ("answer", "terminate", "kill", "pause")
+            },
         }.get(kind, {})

@@ -20,7 +20,10 @@ T = TypeVar("T")
 Event = dict[str, Any]
 
 PREFIX = "jobs"
-SHORT_TTL, LONG_TTL = 2.0, 30.0  # seconds; only the plans that take claims from workers have to wait for a TTL
+SHORT_TTL, LONG_TTL = (
+    2.0,
+    30.0,
+)  # seconds; only the plans that take claims from workers have to wait for a TTL
 REST = 3.0  # the max seconds to wait for unexpected calls; a shorter wait only makes the checks more lenient
 PROTECTION = 25.0  # seconds after a restore in which the calls in progress surely keep their slots
 RECONNECT = 30.0  # seconds for which a worker may back off after an outage
@@ -51,13 +54,21 @@ class Operator:
     """Has a method for each kind of event. A method does nothing if its event does not apply."""
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
-        self.stage, self.reference, self.versions = stage, Reference(plan["workflows"]), versions(plan)
+        self.stage, self.reference, self.versions = (
+            stage,
+            Reference(plan["workflows"]),
+            versions(plan),
+        )
         self.current = 0  # the version of new workers and starters
         kinds = {event["kind"] for event in plan["events"]}
-        self.ttl = SHORT_TTL if kinds & {"cancel", "kill", "pause", "outage", "restore"} else LONG_TTL
+        self.ttl = (
+            SHORT_TTL if kinds & {"cancel", "kill", "pause", "outage", "restore"} else LONG_TTL
+        )
         self.is_at_rest = True  # the node has made no grant that the world has not observed
         self.extra = 0.0  # seconds that are added to each wait
-        self.victims: set[str] = set()  # the instances and agents whose claims the plan has made expire
+        self.victims: set[str] = (
+            set()
+        )  # the instances and agents whose claims the plan has made expire
         self.modules: dict[int, dict[str, Any]] = {}
         self.violation: Violation | None = None  # the first one that a call has caused
         stage.listen(self.on_message)
@@ -68,7 +79,9 @@ class Operator:
             if run.goal == "spawned" and run.step == message["spawned"]:
                 self.reference.reach_goal(run)
             return "ok"
-        host = next(host for host in reversed(self.reference.hosts) if host.process.pid == message["pid"])
+        host = next(
+            host for host in reversed(self.reference.hosts) if host.process.pid == message["pid"]
+        )
         self.stage.note(f"    {run.name} calls step {message['step']} in {host.name}")
         self.stage.count(f"calls ({run.charge or 'continued'})")
         try:
@@ -90,7 +103,9 @@ class Operator:
             with self.stage.lock:
                 before = reference.in_force
                 if self.is_at_rest:
-                    reference.in_force = [host.version for host in reference.hosts if host.is_active]
+                    reference.in_force = [
+                        host.version for host in reference.hosts if host.is_active
+                    ]
                     reference.earliest, held = reference.now, reference.held()
                     for run in reference.runs.values():
                         run.inside = run.inside if run in held else None
@@ -104,11 +119,17 @@ class Operator:
 
     def _stalled(self) -> Violation | None:
         with self.stage.lock:
-            goals = [(run, run.goal, run.step) for run in self.reference.runs.values() if run.goal not in ("", "spawned")]
+            goals = [
+                (run, run.goal, run.step)
+                for run in self.reference.runs.values()
+                if run.goal not in ("", "spawned")
+            ]
         for run, goal, step in goals:
             status = durable.status(run.id, hawser=self.stage.hawser)
             with self.stage.lock:
-                if (status.state, run.goal, run.step) == (goal, goal, step) and (goal == "done" or not status.owner):
+                if (status.state, run.goal, run.step) == (goal, goal, step) and (
+                    goal == "done" or not status.owner
+                ):
                     self.reference.reach_goal(run)
         with self.stage.lock:
             if self.violation:
@@ -120,16 +141,37 @@ class Operator:
         reference, deadline = self.reference, time.monotonic() + REST
         while time.monotonic() < deadline and not self.violation:
             with self.stage.lock:
-                scripts = [run for run in reference.runs.values() if run.has_script and run.phase is Phase.JOINING]
-                expected = len({call.run for call in reference.calls if not call.run.is_cancelled}) + len(scripts)
-                markers = {f"runs/{call.run.id}/.running" for call in reference.calls if call.run.is_cancelled}
+                scripts = [
+                    run
+                    for run in reference.runs.values()
+                    if run.has_script and run.phase is Phase.JOINING
+                ]
+                expected = len(
+                    {call.run for call in reference.calls if not call.run.is_cancelled}
+                ) + len(scripts)
+                markers = {
+                    f"runs/{call.run.id}/.running"
+                    for call in reference.calls
+                    if call.run.is_cancelled
+                }
                 has_thread = reference.has_free_thread()
-                is_exact = not (reference.is_restored or self._paused() or any(call.is_lapsed for call in reference.calls))
+                is_exact = not (
+                    reference.is_restored
+                    or self._paused()
+                    or any(call.is_lapsed for call in reference.calls)
+                )
                 is_exact &= not any(host.is_active and not host.threads for host in reference.hosts)
             if markers:  # they keep the slots of cancelled steps
-                expected += sum(one.name in markers and bool(one.owner and one.version) for one in self.stage.hawser.agents("runs"))
-            queues = self.stage.hawser.call("GET", "queues", query={"prefix": "runs"}).json()["queues"]
-            if sum(queue["running"] for queue in queues) <= expected and not (has_thread and any(q["due"] for q in queues)):
+                expected += sum(
+                    one.name in markers and bool(one.owner and one.version)
+                    for one in self.stage.hawser.agents("runs")
+                )
+            queues = self.stage.hawser.call("GET", "queues", query={"prefix": "runs"}).json()[
+                "queues"
+            ]
+            if sum(queue["running"] for queue in queues) <= expected and not (
+                has_thread and any(q["due"] for q in queues)
+            ):
                 return is_exact
             with self.stage.lock:
                 self.stage.lock.wait(0.04)
@@ -138,8 +180,14 @@ class Operator:
 
     def has_lost_claims(self) -> bool:
         """Report whether a claim has expired only because the machine is busy. The reference is wrong after that."""
-        moments = self.stage.hawser.call("GET", "cluster/history", query={"agent": "runs/", "limit": 1000}).json()["moments"]
-        lost = [moment for moment in moments if moment["kind"] == "CLAIM_LOST" and moment.get("reason") == "expired"]
+        moments = self.stage.hawser.call(
+            "GET", "cluster/history", query={"agent": "runs/", "limit": 1000}
+        ).json()["moments"]
+        lost = [
+            moment
+            for moment in moments
+            if moment["kind"] == "CLAIM_LOST" and moment.get("reason") == "expired"
+        ]
         return any(not self.victims & {moment["agent"], moment["instance"]} for moment in lost)
 
     def finish(self) -> None:
@@ -160,7 +208,13 @@ class Operator:
             elif Phase.FAILED in phases:
                 self.retry({"prefix": True})
             elif phases - {Phase.ENDED}:
-                self.advance({"hours": max(limit.hours or 1 for limit in self.versions[self.current].values())})
+                self.advance(
+                    {
+                        "hours": max(
+                            limit.hours or 1 for limit in self.versions[self.current].values()
+                        )
+                    }
+                )
             else:
                 self.stage.count("plans in which all runs ended")
                 return
@@ -168,7 +222,9 @@ class Operator:
 
     def _runs(self, *phases: Phase) -> list[Run]:
         with self.stage.lock:
-            return [run for run in self.reference.runs.values() if not phases or run.phase in phases]
+            return [
+                run for run in self.reference.runs.values() if not phases or run.phase in phases
+            ]
 
     def _held(self) -> list[Run]:
         with self.stage.lock:
@@ -190,19 +246,31 @@ class Operator:
         """Start a burst of runs. A stale starter still has the previous version."""
         number = max(self.current - bool(event.get("stale")), 0)
         if number not in self.modules:
-            self.modules[number] = runpy.run_path(str(self.stage.folder / f"v{number}" / "app.py"), run_name="app")
+            self.modules[number] = runpy.run_path(
+                str(self.stage.folder / f"v{number}" / "app.py"), run_name="app"
+            )
         with self.stage.lock:
             runs = [self._add(event) for _ in range(event.get("count", 1))]
-            self._note("start", f"{' '.join(run.name for run in runs)} of {event['workflow']} with v{number}")
+            self._note(
+                "start",
+                f"{' '.join(run.name for run in runs)} of {event['workflow']} with v{number}",
+            )
         for run in runs:
-            self.modules[number][event["workflow"]].start(run.id, run.tenant, run.name, hawser=self.stage.hawser)
+            self.modules[number][event["workflow"]].start(
+                run.id, run.tenant, run.name, hawser=self.stage.hawser
+            )
 
     def script(self, event: Event) -> None:
         with self.stage.lock:
             run = self._add(event)
-            run.script = self._host("script", ["script.py", event["workflow"], run.id, run.tenant, run.name, self.ttl])
+            run.script = self._host(
+                "script", ["script.py", event["workflow"], run.id, run.tenant, run.name, self.ttl]
+            )
             run.is_left_to_script = True
-            self._note("script", f"{run.script.name} executes {run.name} of {event['workflow']} with v{self.current}")
+            self._note(
+                "script",
+                f"{run.script.name} executes {run.name} of {event['workflow']} with v{self.current}",
+            )
 
     def _add(self, event: Event) -> Run:
         name = f"{event['tenant']}{sum(not run.parent for run in self._runs())}"
@@ -211,7 +279,10 @@ class Operator:
     def release(self, event: Event) -> None:
         with self.stage.lock:
             for run in _pick(self._held(), event):
-                self._note("release", f"{run.name}: {self.reference.release(run, event.get('outcome', 'ok'))}")
+                self._note(
+                    "release",
+                    f"{run.name}: {self.reference.release(run, event.get('outcome', 'ok'))}",
+                )
             self.stage.lock.notify_all()
 
     def answer(self, event: Event) -> None:
@@ -223,7 +294,11 @@ class Operator:
 
     def retry(self, event: Event) -> None:
         with self.stage.lock:
-            runs = self._runs(Phase.FAILED) if event.get("prefix") else _pick(self._runs(Phase.FAILED), event)
+            runs = (
+                self._runs(Phase.FAILED)
+                if event.get("prefix")
+                else _pick(self._runs(Phase.FAILED), event)
+            )
             for run in runs:
                 run.phase, run.charge = Phase.DUE, "run-retry"
                 self._note("retry", run.name + " by prefix" * bool(event.get("prefix")))
@@ -236,7 +311,11 @@ class Operator:
         """Cancel a run with its children. With ``held``, choose a run that is in a call, or whose descendant is."""
         with self.stage.lock:
             busy = {run.name.partition(".")[0] for run in self._held()}
-            roots = [run for run in self._runs() if not run.parent and run.phase is not Phase.ENDED and run.goal != "done"]
+            roots = [
+                run
+                for run in self._runs()
+                if not run.parent and run.phase is not Phase.ENDED and run.goal != "done"
+            ]
             runs = _pick([run for run in roots if run.name in busy or not event["held"]], event)
             for run in runs:
                 self.reference.cancel(run)
@@ -255,14 +334,29 @@ class Operator:
     # Workers.
 
     def worker(self, event: Event) -> None:
-        command = ["-m", "hawserdb.durable", "work", "app", "--threads", event["threads"], "--ttl", self.ttl, "--grace", HOUR]
+        command = [
+            "-m",
+            "hawserdb.durable",
+            "work",
+            "app",
+            "--threads",
+            event["threads"],
+            "--ttl",
+            self.ttl,
+            "--grace",
+            HOUR,
+        ]
         with self.stage.lock:
             host = self._host("worker", command, event["threads"])
-            self._note("worker", f"{host.name} starts with v{self.current} and {host.threads} threads")
+            self._note(
+                "worker", f"{host.name} starts with v{self.current} and {host.threads} threads"
+            )
 
     def _host(self, kind: str, arguments: list[Any], threads: int = 0) -> Host:
         name, version = f"{kind}-{len(self.reference.hosts)}", self.versions[self.current]
-        process = self.stage.python(name, *arguments, cwd=f"v{self.current}", env={"HAWSER_INSTANCE": name})
+        process = self.stage.python(
+            name, *arguments, cwd=f"v{self.current}", env={"HAWSER_INSTANCE": name}
+        )
         self.reference.hosts.append(Host(name, process, version, threads))
         self.reference.in_force.append(version)
         return self.reference.hosts[-1]
@@ -281,7 +375,9 @@ class Operator:
 
     def retire(self, _: Event) -> None:
         """Stop the workers of earlier versions."""
-        self._drain([host for host in self._workers() if host.version != self.versions[self.current]])
+        self._drain(
+            [host for host in self._workers() if host.version != self.versions[self.current]]
+        )
 
     def terminate(self, event: Event) -> None:
         for host in _pick(self._workers(), event):
@@ -296,8 +392,14 @@ class Operator:
                     self.reference.doubt(self.reference.unfinished())
                 self._note("SIGTERM", f"to {host.name}")
                 host.process.terminate()
-            silent = Violation(Invariant.PROGRESS, "sigterm", f"{host.name} has neither logged SIGTERM nor exited")
-            self.stage.until(lambda p=host.process, v=silent: v if p.is_alive and "SIGTERM" not in p.output() else None)
+            silent = Violation(
+                Invariant.PROGRESS, "sigterm", f"{host.name} has neither logged SIGTERM nor exited"
+            )
+            self.stage.until(
+                lambda p=host.process, v=silent: (
+                    v if p.is_alive and "SIGTERM" not in p.output() else None
+                )
+            )
 
     def _interrupt(self, hosts: list[Host], kind: str, text: str) -> bool:
         """Record a fault that may take the claims of some hosts, and report whether the fault applies.
@@ -305,7 +407,9 @@ class Operator:
         A step is interrupted only once, because workers execute a run that has crashed twice apart from other runs.
         """
         with self.stage.lock:
-            if not self.is_at_rest or any(run.step in run.repeatable and run.phase is not Phase.ENDED for run in self._runs()):
+            if not self.is_at_rest or any(
+                run.step in run.repeatable and run.phase is not Phase.ENDED for run in self._runs()
+            ):
                 return False
             self.reference.interrupt(hosts)
             self._note(kind, text)
@@ -318,7 +422,9 @@ class Operator:
                     return
                 self.victims.add(host.name)
                 host.process.kill()
-                self.reference.calls = [call for call in self.reference.calls if call.host is not host]
+                self.reference.calls = [
+                    call for call in self.reference.calls if call.host is not host
+                ]
 
     def pause(self, event: Event) -> None:
         for host in _pick(self._workers(), event):
@@ -339,7 +445,9 @@ class Operator:
         """Kill or pause the node, and bring it back. A long outage outlasts the TTL."""
         node, seconds = self.stage.node, self.ttl if event.get("long") else 0
         if self._interrupt_all("outage", f"of the node ({event['how']}) for {seconds:g} s"):
-            stop, start = (node.kill, node.restart) if event["how"] == "kill" else (node.pause, node.resume)
+            stop, start = (
+                (node.kill, node.restart) if event["how"] == "kill" else (node.pause, node.resume)
+            )
             stop()
             time.sleep(seconds)
             start()
@@ -359,6 +467,8 @@ class Operator:
         with self.stage.lock:
             if applies := self._interrupt(self.reference.hosts, kind, text):
                 self.victims |= {f"runs/{call.run.id}" for call in self.reference.calls}
-                self.reference.doubt(self.reference.unfinished())  # the response with any grant may be lost
+                self.reference.doubt(
+                    self.reference.unfinished()
+                )  # the response with any grant may be lost
                 self.extra = RECONNECT
             return applies

@@ -86,7 +86,9 @@ def sources(plan: Plan) -> dict[str, str]:
         raise Invalid
     has_scripts, files = any(event["kind"] == "script" for event in plan["events"]), {}
     for number, version in enumerate(versions(plan)):
-        functions = [_function(workflow, version[workflow["limit"]]) for workflow in plan["workflows"]]
+        functions = [
+            _function(workflow, version[workflow["limit"]]) for workflow in plan["workflows"]
+        ]
         files[f"v{number}/app.py"] = "\n\n".join([HEAD, *functions])
         files |= {f"v{number}/script.py": SCRIPT} if has_scripts else {}
     return files
@@ -109,7 +111,11 @@ def _function(workflow: dict[str, Any], limit: Limit) -> str:
         elif operation["kind"] == "children":
             spawn = f'{wait}run.spawn({operation["workflow"]}, tenant, f"{{name}}.{number}.{{i}}")'
             lines.append(f"children = [{spawn} for i in range({operation.get('count', 1)})]")
-            lines += [f'clients.send({{"name": name, "spawned": {number}}})', "for child in children:", f"    {wait}child.result()"]
+            lines += [
+                f'clients.send({{"name": name, "spawned": {number}}})',
+                "for child in children:",
+                f"    {wait}child.result()",
+            ]
         lines.append(step(number))
     head = f'@durable.workflow(name="{name}", limit={limit})\n{"async " if wait else ""}def {name}(run, tenant, name):\n'
     return head + "".join(f"    {line}\n" for line in lines)

@@ -28,7 +28,9 @@ from model.process import Process
 MAX_TURNS = 3  # grants to any one other key, while a key with a free slot waits for a thread
 
 Key = tuple[str, str]  # the name of a limit, and the tenant or ""
-Phase = enum.Enum("Phase", "UNBORN DUE SLEEPING ASKING JOINING FAILED ENDED")  # a run in a call is DUE
+Phase = enum.Enum(
+    "Phase", "UNBORN DUE SLEEPING ASKING JOINING FAILED ENDED"
+)  # a run in a call is DUE
 
 
 @dataclass(eq=False)
@@ -67,14 +69,19 @@ class Run:
     charge: str = "start"  # why the next call counts against the rate; after a "crash" it may count
     inside: Host | None = None  # the host in which the run continues without another grant
     keys: frozenset[Key] = frozenset()  # the keys under which the last grant may have been made
-    lapsed_in: set[Host] = field(default_factory=set)  # the hosts that may execute the run without a slot
+    lapsed_in: set[Host] = field(
+        default_factory=set
+    )  # the hosts that may execute the run without a slot
     repeatable: set[int] = field(default_factory=set)  # the steps that a crash has interrupted
     children: list[Run] = field(default_factory=list)  # of the last operation that spawned any
     is_cancelled: bool = False
 
     def key(self, limit: Limit) -> Key:
         if limit == Limit():
-            return "", ""  # a run that was granted without a limit has no slot of a limit that a deploy adds
+            return (
+                "",
+                "",
+            )  # a run that was granted without a limit has no slot of a limit that a deploy adds
         return limit.shared or self.workflow["name"], self.tenant if limit.keyed else ""
 
     @property
@@ -111,20 +118,30 @@ class Reference:
         self.runs: dict[str, Run] = {}
         self.calls: list[Call] = []
         self.hosts: list[Host] = []
-        self.in_force: list[Version] = []  # the versions under which the next observed grant may have been made
+        self.in_force: list[
+            Version
+        ] = []  # the versions under which the next observed grant may have been made
         self.now = 0
         self.earliest = 0  # the earliest time of a grant that the world has not observed yet
         self.is_restored = False  # a restore holds back the runs that have a limit
         self.restored_at = -math.inf  # a restore counts as a start under every rate and key
         self._order = itertools.count()
         self._spent: dict[Key, int] = {}  # the last possible start
-        self._doubted: dict[Key, int] = {}  # the last time at which a rate may have granted a start that led to no call
-        self._started: dict[Key, tuple[int, int]] = {}  # the last sure start, and the interval at that time
+        self._doubted: dict[
+            Key, int
+        ] = {}  # the last time at which a rate may have granted a start that led to no call
+        self._started: dict[
+            Key, tuple[int, int]
+        ] = {}  # the last sure start, and the interval at that time
         self._grants: list[Run] = []  # since the last check of the turns
-        self._passed: dict[tuple[str, Key], collections.Counter[Key]] = {}  # for each workflow and key that waits for a thread
+        self._passed: dict[
+            tuple[str, Key], collections.Counter[Key]
+        ] = {}  # for each workflow and key that waits for a thread
 
     def add(self, name: str, workflow: str, tenant: str, **fields: Any) -> Run:
-        run = self.runs.setdefault(name, Run(name, self.workflows[workflow], tenant, next(self._order), **fields))
+        run = self.runs.setdefault(
+            name, Run(name, self.workflows[workflow], tenant, next(self._order), **fields)
+        )
         if self.may_hide_grant(run):
             self.doubt([run])
         return run
@@ -134,10 +151,17 @@ class Reference:
 
     def held(self) -> list[Run]:
         """Return the runs that are in a call, except in paused workers."""
-        return [run for run in self.runs.values() if any(c.run is run and not c.host.process.is_paused for c in self.calls)]
+        return [
+            run
+            for run in self.runs.values()
+            if any(c.run is run and not c.host.process.is_paused for c in self.calls)
+        ]
 
     def has_free_thread(self) -> bool:
-        return any(host.is_working and host.threads > sum(call.host is host for call in self.calls) for host in self.hosts)
+        return any(
+            host.is_working and host.threads > sum(call.host is host for call in self.calls)
+            for host in self.hosts
+        )
 
     def unfinished(self) -> list[Run]:
         return [run for run in self.runs.values() if run.phase is not Phase.ENDED]
@@ -161,9 +185,17 @@ class Reference:
         """Check a call that has arrived, and record it."""
         limits = self.limits_of(run) | {host.version[run.workflow["limit"]]}
         keys = frozenset(run.key(limit) for limit in limits)
-        call = Call(run, host, next(self._order), run.keys if run.inside is host else keys, is_lapsed=host in run.lapsed_in)
+        call = Call(
+            run,
+            host,
+            next(self._order),
+            run.keys if run.inside is host else keys,
+            is_lapsed=host in run.lapsed_in,
+        )
         self._check_once(run, step)
-        if step < run.furthest:  # an interrupted host has repeated a step that another host has passed
+        if (
+            step < run.furthest
+        ):  # an interrupted host has repeated a step that another host has passed
             call.outcome = "ok"
             return call
         if call.is_lapsed:
@@ -178,7 +210,12 @@ class Reference:
         if run.charge:
             self._spent |= dict.fromkeys(keys, self.now)
         run.step = run.furthest = step
-        run.goal, run.charge, run.keys, run.inside = "", "", call.keys, None if call.is_lapsed else host
+        run.goal, run.charge, run.keys, run.inside = (
+            "",
+            "",
+            call.keys,
+            None if call.is_lapsed else host,
+        )
         run.phase = Phase.ENDED if run.is_cancelled else Phase.DUE
         self.calls.append(call)
         return call
@@ -186,9 +223,15 @@ class Reference:
     def release(self, run: Run, outcome: str) -> str:
         """Respond to the calls of a run, and return the outcome. A call succeeds if the effect of its failure is not certain."""
         calls = [call for call in self.calls if call.run is run]
-        is_script_waiting = run.has_script and not run.parent and any(call.host.threads for call in calls)  # it would retry the run
+        is_script_waiting = (
+            run.has_script and not run.parent and any(call.host.threads for call in calls)
+        )  # it would retry the run
         is_child_failure = outcome == "fatal" and run.parent  # the subject "runs" covers that
-        if is_script_waiting or is_child_failure or any(call.is_lapsed or not call.host.is_active for call in calls):
+        if (
+            is_script_waiting
+            or is_child_failure
+            or any(call.is_lapsed or not call.host.is_active for call in calls)
+        ):
             outcome = "ok"
         for call in calls:
             call.outcome = outcome
@@ -209,14 +252,34 @@ class Reference:
     def _pass_step(self, run: Run, *, in_script: bool) -> None:
         run.step += 1
         operation = [*run.workflow["body"], {"kind": "end"}][run.step - 1]
-        run.goal = {"step": "", "sleep": "sleeping", "ask": "waiting", "children": "spawned", "end": "done"}[operation["kind"]]
+        run.goal = {
+            "step": "",
+            "sleep": "sleeping",
+            "ask": "waiting",
+            "children": "spawned",
+            "end": "done",
+        }[operation["kind"]]
         if run.goal == "spawned":
-            fields = {"parent": run, "phase": Phase.UNBORN, "script": run.script, "is_left_to_script": in_script}
-            names = [f"{run.name}.{run.step}.{number}" for number in range(operation.get("count", 1))]
-            run.children = [self.add(name, operation["workflow"], run.tenant, **fields) for name in names]
+            fields = {
+                "parent": run,
+                "phase": Phase.UNBORN,
+                "script": run.script,
+                "is_left_to_script": in_script,
+            }
+            names = [
+                f"{run.name}.{run.step}.{number}" for number in range(operation.get("count", 1))
+            ]
+            run.children = [
+                self.add(name, operation["workflow"], run.tenant, **fields) for name in names
+            ]
 
     def reach_goal(self, run: Run) -> None:
-        phases = {"sleeping": Phase.SLEEPING, "waiting": Phase.ASKING, "spawned": Phase.JOINING, "failed": Phase.FAILED}
+        phases = {
+            "sleeping": Phase.SLEEPING,
+            "waiting": Phase.ASKING,
+            "spawned": Phase.JOINING,
+            "failed": Phase.FAILED,
+        }
         run.phase, run.goal, run.wake = phases.get(run.goal, Phase.ENDED), "", self.now + 1
         run.charge = "" if run.charge == "crash" else run.charge
         if run.phase is Phase.JOINING:
@@ -225,17 +288,27 @@ class Reference:
         else:  # the run has left its host
             run.inside, run.lapsed_in, run.is_left_to_script = None, set(), False
         for parent in (run, run.parent):
-            if parent and parent.phase is Phase.JOINING and all(child.phase is Phase.ENDED for child in parent.children):
+            if (
+                parent
+                and parent.phase is Phase.JOINING
+                and all(child.phase is Phase.ENDED for child in parent.children)
+            ):
                 parent.phase = Phase.DUE
 
     def advance(self, hours: int) -> None:
         self.now, self.is_restored = self.now + hours, False
         for run in self.runs.values():
-            run.phase = Phase.DUE if run.phase is Phase.SLEEPING and run.wake <= self.now else run.phase
+            run.phase = (
+                Phase.DUE if run.phase is Phase.SLEEPING and run.wake <= self.now else run.phase
+            )
         for call in self.calls:
             call.protected_until = 0
         # A start may go to the waiting call of a paused worker, or to a run whose own start a fault has lost.
-        self.doubt(self.unfinished() if self.has_paused_host() else [call.run for call in self.calls if call.is_lapsed])
+        self.doubt(
+            self.unfinished()
+            if self.has_paused_host()
+            else [call.run for call in self.calls if call.is_lapsed]
+        )
 
     def cancel(self, run: Run) -> None:
         if run.phase is not Phase.ENDED:
@@ -257,19 +330,36 @@ class Reference:
 
     def _check_once(self, run: Run, step: int) -> None:
         is_running = any(call.run is run and not call.is_lapsed for call in self.calls)
-        if is_running or (step != run.step and step not in run.repeatable) or run.phase is Phase.FAILED or run.goal == "failed":
-            state = "is in a call" if is_running else f"is {run.goal or run.phase.name.lower()} at step {run.step}"
-            raise Violation(Invariant.ONCE, "call", f"run {run.name} called step {step}, but the run {state}")
+        if (
+            is_running
+            or (step != run.step and step not in run.repeatable)
+            or run.phase is Phase.FAILED
+            or run.goal == "failed"
+        ):
+            state = (
+                "is in a call"
+                if is_running
+                else f"is {run.goal or run.phase.name.lower()} at step {run.step}"
+            )
+            raise Violation(
+                Invariant.ONCE, "call", f"run {run.name} called step {step}, but the run {state}"
+            )
 
     def _check_concurrency(self, call: Call, limits: set[Limit]) -> None:
         run = call.run
 
         def rivals(limit: Limit) -> list[Call]:
-            return [other for other in self.calls if other.keys == {run.key(limit)} and _surely_has_slot(other, run)]
+            return [
+                other
+                for other in self.calls
+                if other.keys == {run.key(limit)} and _surely_has_slot(other, run)
+            ]
 
         if all(limit.concurrency and len(rivals(limit)) >= limit.concurrency for limit in limits):
             limit = call.host.version[run.workflow["limit"]]
-            names = ", ".join(other.run.name + " (cancelled)" * other.run.is_cancelled for other in rivals(limit))
+            names = ", ".join(
+                other.run.name + " (cancelled)" * other.run.is_cancelled for other in rivals(limit)
+            )
             message = f"run {run.name} began a call under {limit}, while calls of {names} were in progress"
             raise Violation(Invariant.LIMITS, "concurrency", message)
 
@@ -278,11 +368,15 @@ class Reference:
 
         def is_early(limit: Limit) -> bool:
             last, interval = self._started.get(run.key(limit), (0, 0))
-            return self.now < last + min(interval, limit.hours or 0)  # a lowered rate counts from its first start
+            return self.now < last + min(
+                interval, limit.hours or 0
+            )  # a lowered rate counts from its first start
 
         if all(map(is_early, limits)):
             limit = call.host.version[run.workflow["limit"]]
-            message = f"run {run.name} began a call ({run.charge}) under {limit} at hour {self.now}, "
+            message = (
+                f"run {run.name} began a call ({run.charge}) under {limit} at hour {self.now}, "
+            )
             message += f"after a start at hour {self._started[run.key(limit)][0]}"
             raise Violation(Invariant.LIMITS, "rate", message)
         if len(keys := {run.key(limit) for limit in limits}) == 1:
@@ -293,7 +387,11 @@ class Reference:
         has_thread = self.has_free_thread()
         for run in self._due():
             is_in_script = run.is_left_to_script and run.has_script
-            is_continuing = run.inside and run.inside.is_working and (run.goal or (run.follows_step and not run.charge))
+            is_continuing = (
+                run.inside
+                and run.inside.is_working
+                and (run.goal or (run.follows_step and not run.charge))
+            )
             is_exempt = is_in_script and not run.parent and run.furthest < 0
             if is_continuing or is_exempt or ((has_thread or is_in_script) and self._has_slot(run)):
                 limits = " or ".join(sorted(map(str, self.limits_of(run))))
@@ -308,33 +406,57 @@ class Reference:
 
     def _has_slot(self, run: Run) -> bool:
         return not self.is_restored and all(
-            not self._is_full(run, limit) and not self._waits_for_rate(run, limit) for limit in self.limits_of(run)
+            not self._is_full(run, limit) and not self._waits_for_rate(run, limit)
+            for limit in self.limits_of(run)
         )
 
     def _is_full(self, run: Run, limit: Limit) -> bool:
         """Report whether other runs possibly have all slots. A run may keep its slot while it waits in a script."""
-        taken = [call.run for call in self.calls if run.key(limit) in call.keys and call.run is not run]
+        taken = [
+            call.run for call in self.calls if run.key(limit) in call.keys and call.run is not run
+        ]
         for other in self.runs.values():
-            is_waiting = other.has_script and other.phase is not Phase.ENDED and (other.furthest >= 0 or not other.parent)
-            if is_waiting and other is not run and other not in taken and run.key(limit) in map(other.key, self.limits_of(other)):
+            is_waiting = (
+                other.has_script
+                and other.phase is not Phase.ENDED
+                and (other.furthest >= 0 or not other.parent)
+            )
+            if (
+                is_waiting
+                and other is not run
+                and other not in taken
+                and run.key(limit) in map(other.key, self.limits_of(other))
+            ):
                 taken.append(other)
         return len(taken) >= (limit.concurrency or math.inf)
 
     def _waits_for_rate(self, run: Run, limit: Limit) -> bool:
         key = run.key(limit)
-        last = max(self._spent.get(key, -math.inf), self._doubted.get(key, -math.inf), self.restored_at)
+        last = max(
+            self._spent.get(key, -math.inf), self._doubted.get(key, -math.inf), self.restored_at
+        )
         return bool(run.charge and limit.hours) and self.now < last + (limit.hours or 0)
 
     def check_turns(self) -> None:
         """Count the grants that have passed the keys which waited for a thread. Call it when no start is owed."""
         grants, self._grants, waiting = self._grants, [], {}
         for run in self._due():
-            if len(limits := self.limits_of(run)) == 1 and (limit := next(iter(limits))).keyed and self._has_slot(run):
+            if (
+                len(limits := self.limits_of(run)) == 1
+                and (limit := next(iter(limits))).keyed
+                and self._has_slot(run)
+            ):
                 waiting.setdefault((run.workflow["name"], run.key(limit)), (run, limit))
         passed, self._passed = self._passed, {}
         for (workflow, key), (run, limit) in waiting.items():
-            family = [other for other in self.runs.values() if other.key(limit) == key and other.phase is not Phase.ENDED]
-            if any(other.goal or other.phase is Phase.JOINING for other in family):  # a replay takes a turn and makes no call
+            family = [
+                other
+                for other in self.runs.values()
+                if other.key(limit) == key and other.phase is not Phase.ENDED
+            ]
+            if any(
+                other.goal or other.phase is Phase.JOINING for other in family
+            ):  # a replay takes a turn and makes no call
                 continue
             turns = self._passed[workflow, key] = collections.Counter[Key]()
             if (workflow, key) in passed and key not in (other.key(limit) for other in grants):
@@ -342,8 +464,12 @@ class Reference:
                 turns.update(other.key(limit) for other in grants if other.workflow is run.workflow)
             for (_, tenant), count in turns.items():
                 if count > MAX_TURNS:
-                    message = f"run {run.name} has a free slot under {limit} and waits for a thread, "
-                    message += f"while tenant {tenant} got {count} grants and tenant {run.tenant} none"
+                    message = (
+                        f"run {run.name} has a free slot under {limit} and waits for a thread, "
+                    )
+                    message += (
+                        f"while tenant {tenant} got {count} grants and tenant {run.tenant} none"
+                    )
                     raise Violation(Invariant.PROGRESS, "turns", message)
 
 
@@ -351,4 +477,6 @@ def _surely_has_slot(call: Call, rival: Run) -> bool:
     """Report whether a call in progress has had a slot at the time of a grant to ``rival``."""
     is_stoppable = call.run.is_cancelled and call.run.workflow.get("style") == "coroutine"
     is_lost = call.is_lapsed and time.monotonic() >= call.protected_until
-    return call.run is not rival and not (is_stoppable or is_lost or (call.is_exempt and call.order > rival.created))
+    return call.run is not rival and not (
+        is_stoppable or is_lost or (call.is_exempt and call.order > rival.created)
+    )

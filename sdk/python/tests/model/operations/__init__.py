@@ -3,4 +3,16 @@
 
 """The operator of the subjects ``graphs`` and ``server``, who restores, undeletes and erases conversations. See README.md."""
 
-OPTIONAL = ("during", "queued", "large", "race", "at_time", "crowded", "thread_tags", "scheduled", "outage_hours", "slot", "user")
+OPTIONAL = (
+    "during",
+    "queued",
+    "large",
+    "race",
+    "at_time",
+    "crowded",
+    "thread_tags",
+    "scheduled",
+    "outage_hours",
+    "slot",
+    "user",
+)

@@ -60,7 +60,12 @@ class Director:
     """``_views`` has the view that each thread must show. A thread is missing while an event leaves its state open."""
 
     def __init__(self, plan: Plan, stage: Stage, service: Service) -> None:
-        self._plan, self._stage, self._service, self._numbers = plan, stage, service, itertools.count(1)
+        self._plan, self._stage, self._service, self._numbers = (
+            plan,
+            stage,
+            service,
+            itertools.count(1),
+        )
         self._threads: dict[tuple[str, int], Thread] = {}  # by user and slot
         self._temporary: list[Thread] = []
         self._views: Views = {}
@@ -122,18 +127,30 @@ class Director:
             view = self._service.view(thread)
             if thread.user in self._erased:
                 if view and view.messages:
-                    raise Violation(Invariant.ERASURE, "shown", f"the erased thread {thread.name} shows {view}"[:1000])
+                    raise Violation(
+                        Invariant.ERASURE,
+                        "shown",
+                        f"the erased thread {thread.name} shows {view}"[:1000],
+                    )
             elif view != self._views.get(thread, view):
-                raise Violation(Invariant.RESTORES, "state", f"{thread.name} shows {view}, not {self._views[thread]}"[:3000])
+                raise Violation(
+                    Invariant.RESTORES,
+                    "state",
+                    f"{thread.name} shows {view}, not {self._views[thread]}"[:3000],
+                )
             self._views[thread] = view
 
     def _until(self, what: str, is_reached: Callable[[], object]) -> None:
-        self._stage.until(lambda: None if is_reached() else Violation(Invariant.PROGRESS, "stuck", what))
+        self._stage.until(
+            lambda: None if is_reached() else Violation(Invariant.PROGRESS, "stuck", what)
+        )
 
     def _play(self, event: Part, thread: Thread) -> None:
         self._stage.count(f"operator: {event['kind']}")
         if event["kind"] == "stateless":
-            self._temporary.append(self._service.run_stateless(thread.user, self._request(event, thread)))
+            self._temporary.append(
+                self._service.run_stateless(thread.user, self._request(event, thread))
+            )
         elif event["kind"] in ("message", "answer"):
             self._turn(event, thread)
         else:
@@ -145,7 +162,12 @@ class Director:
         number = next(self._numbers)
         padding = random.Random(number).randbytes(LARGE // 2).hex() if "large" in event else ""
         topic = f"{MARKERS[thread.user]}-{padding}"
-        return {"kind": event["kind"], "number": number, "topic": topic, "context": {"user": str(number)}}
+        return {
+            "kind": event["kind"],
+            "number": number,
+            "topic": topic,
+            "context": {"user": str(number)},
+        }
 
     def _turn(self, event: Part, thread: Thread) -> None:
         before = self._views[thread]
@@ -161,7 +183,9 @@ class Director:
         if command:
             self._until("the run neither calls nor ends", lambda: self._is_holding or outcomes[0]())
             if "queued" in event:
-                outcomes.append(self._service.begin(thread, self._request({"kind": "message"}, thread)))
+                outcomes.append(
+                    self._service.begin(thread, self._request({"kind": "message"}, thread))
+                )
             self._stage.count(f"operator: {command['kind']} during a run", self._is_holding)
             if "race" in command:
                 threading.Timer(0.02, self._release).start()
@@ -170,12 +194,18 @@ class Director:
             self._release()
         for outcome in outcomes:
             self._until(f"{thread.name} does not answer", outcome)
-            if (not command or command["kind"] in ("backup", "retention")) and outcome() != "success":
-                raise Violation(Invariant.PROGRESS, "answer", f"a run of {thread.name} ends with {outcome()}")
+            if (
+                not command or command["kind"] in ("backup", "retention")
+            ) and outcome() != "success":
+                raise Violation(
+                    Invariant.PROGRESS, "answer", f"a run of {thread.name} ends with {outcome()}"
+                )
         if thread.user in self._erased:
             time.sleep(LAST_WRITES)
         elif not command and request["kind"] == "message" and self._service.view(thread) == before:
-            raise Violation(Invariant.PROGRESS, "answer", f"a message has not changed {thread.name}")
+            raise Violation(
+                Invariant.PROGRESS, "answer", f"a message has not changed {thread.name}"
+            )
 
     def _release(self) -> None:
         with self._stage.lock:
@@ -186,7 +216,9 @@ class Director:
 
     def _backup(self, _: Part, __: Thread) -> None:
         moment = datetime.datetime.fromtimestamp(self._stage.node.now() + 0.001, datetime.UTC)
-        self._backups.append(Backup(self._stage.node.backup(), moment.isoformat(), dict(self._views)))
+        self._backups.append(
+            Backup(self._stage.node.backup(), moment.isoformat(), dict(self._views))
+        )
 
     def _restore(self, event: Part, thread: Thread) -> None:
         """Lose the cluster. After an outage that is longer than its time to live, a thread must last until retention resumes."""
@@ -202,7 +234,9 @@ class Director:
         node.advance(3600 * event["outage_hours"])
         time.sleep(SWEEP)
         if not self._service.view(expiring):
-            raise Violation(Invariant.RESTORES, "pause", "a thread has expired while retention is paused")
+            raise Violation(
+                Invariant.RESTORES, "pause", "a thread has expired while retention is paused"
+            )
         node.cli("retention", "resume")
         self._until("a thread outlasts its time to live", lambda: not self._exists(expiring.name))
 
@@ -214,7 +248,11 @@ class Director:
         source: list[Any] = [backup.archive]
         if "at_time" in event:
             source = [node.backup(), "--at", backup.time]
-        prefixes = {"checkpoints": ["langgraph"], "record": ["server/threads"], "all": ["langgraph", "server"]}[part]
+        prefixes = {
+            "checkpoints": ["langgraph"],
+            "record": ["server/threads"],
+            "all": ["langgraph", "server"],
+        }[part]
         is_served = any(thread.record for thread in self._threads.values())
         is_complete = all(
             self._try("snapshot", "restore", *source, "--prefix", prefix, "--force") is not None
@@ -233,7 +271,10 @@ class Director:
         name = thread.record if event["part"] == "record" else thread.checkpoints
         if not self._exists(name):
             return
-        numbers = [version.number for version in self._stage.hawser.agent(name).versions(limit=event["back"] + 1)]
+        numbers = [
+            version.number
+            for version in self._stage.hawser.agent(name).versions(limit=event["back"] + 1)
+        ]
         self._try("state", "rollback", name, str(numbers[-1]), "--force")
         if event["part"] != "record":
             self._views.pop(thread, None)
@@ -249,12 +290,19 @@ class Director:
             return
         self._service.delete(thread)
         self._stage.node.cli("agent", "undelete", thread.name)
-        if not self._exists(thread.name) or (thread in self._views and not self._service.view(thread)):
+        if not self._exists(thread.name) or (
+            thread in self._views and not self._service.view(thread)
+        ):
             raise Violation(Invariant.RESTORES, "undelete", f"{thread.name} stays deleted")
 
     def _retention(self, _: Part, __: Thread) -> None:
         """Keep only the newest versions of the server's records. Each change of a policy applies it at once."""
-        for prefix, last in (("server/runs", 2), ("server/runs", 1), ("server/threads", 4), ("server/large", 1)):
+        for prefix, last in (
+            ("server/runs", 2),
+            ("server/runs", 1),
+            ("server/threads", 4),
+            ("server/large", 1),
+        ):
             self._stage.node.cli("retention", "set", prefix, "--keep-last", str(last))
         self._stage.node.cli("retention", "set", "langgraph", "--keep-within", "24h")
 
@@ -272,13 +320,25 @@ class Director:
         if "other_clusters" in report:
             self._stage.count("operator: backups of a former cluster")
             places.append(report["backup_location"])
-        names = [each.name for each in (*self._threads.values(), *self._temporary) if each.user == user]
+        names = [
+            each.name for each in (*self._threads.values(), *self._temporary) if each.user == user
+        ]
         for place, name in itertools.product(places, names):
             traces.if_found(node, "snapshot", "purge", place, name)
 
     def _purge(self, user: str) -> Part:
         """Purge a user's agents from the cluster, and return the command's report."""
-        command = ("agent", "delete", "--tag", self._service.tag(user), "--purge", "--yes", "--force", "--output", "json")
+        command = (
+            "agent",
+            "delete",
+            "--tag",
+            self._service.tag(user),
+            "--purge",
+            "--yes",
+            "--force",
+            "--output",
+            "json",
+        )
         for _ in range(MAX_ERASURES):
             if (output := self._try(*command)) is not None:
                 return json.loads(output)

@@ -24,7 +24,11 @@ class Embedded(Service):
     """One saver performs all turns, so that its caches meet the operator's changes. Another saver reads the threads."""
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
-        self._stage, self._ids, self._path = stage, list(plan["operator"]["ids"]), stage.folder / "v0" / "app.py"
+        self._stage, self._ids, self._path = (
+            stage,
+            list(plan["operator"]["ids"]),
+            stage.folder / "v0" / "app.py",
+        )
         self._saver = HawserSaver(Hawser(stage.node.url, timeout=TIMEOUT), stream="stream" in plan)
         self._application = Application(self._path, self._saver, is_async="async" in plan)
         self._reader = Application(self._path, HawserSaver(stage.hawser), is_async=False)
@@ -37,18 +41,32 @@ class Embedded(Service):
         return Thread(user, thread_id, self._saver.agent(thread_id).name)
 
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
-        request = request | {"kind": "continue" if request["kind"] == "answer" else "message", "thread": thread.id}
+        request = request | {
+            "kind": "continue" if request["kind"] == "answer" else "message",
+            "thread": thread.id,
+        }
         request |= {"configurable": {"thread_tags": [self.tag(thread.user)]}, "durability": "sync"}
         outcomes: list[Part] = []
-        self._runs.append(threading.Thread(target=lambda: outcomes.append(outcome_of(self._application, request)), daemon=True))
+        self._runs.append(
+            threading.Thread(
+                target=lambda: outcomes.append(outcome_of(self._application, request)), daemon=True
+            )
+        )
         self._runs[-1].start()
         return lambda: (outcomes[0]["trace"] or "success") if outcomes else None
 
     def view(self, thread: Thread) -> View:
         view = self._reader.view({"thread": thread.id})
-        tagged = [each.name for each in self._stage.hawser.agents("langgraph", tags=[self.tag(thread.user)])]
+        tagged = [
+            each.name
+            for each in self._stage.hawser.agents("langgraph", tags=[self.tag(thread.user)])
+        ]
         if view.step is not None and thread.checkpoints not in tagged:
-            raise Violation(Invariant.RESTORES, "search", f"the tag of {thread.user} finds {tagged}, without {thread.checkpoints}")
+            raise Violation(
+                Invariant.RESTORES,
+                "search",
+                f"the tag of {thread.user} finds {tagged}, without {thread.checkpoints}",
+            )
         return View(view.messages, view.next, view.questions)
 
     def delete(self, thread: Thread) -> None:

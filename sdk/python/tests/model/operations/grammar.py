@@ -12,8 +12,23 @@ from model.plans import Plan
 
 SHARE = 0.3  # of the plans that can have an operator
 MARKERS = {"ann": "walrus7391", "bob": "heron2846"}
-OUTSIDE_THREADS = ("remember", "recall", "browse", "client")  # these parts use data that an erasure only names
-PROGRAM = ("graph", "async", "stream", "state", "schemas", "context_schema", "factory", "before", "after")
+OUTSIDE_THREADS = (
+    "remember",
+    "recall",
+    "browse",
+    "client",
+)  # these parts use data that an erasure only names
+PROGRAM = (
+    "graph",
+    "async",
+    "stream",
+    "state",
+    "schemas",
+    "context_schema",
+    "factory",
+    "before",
+    "after",
+)
 
 
 def has_operator(plan: Plan) -> bool:
@@ -22,7 +37,9 @@ def has_operator(plan: Plan) -> bool:
 
 def maybe_with_operator(plan: Plan, rng: random.Random, *, is_served: bool) -> Plan:
     """Return a plan, or sometimes its program with an operator."""
-    if rng.random() >= SHARE or any(part["kind"] in OUTSIDE_THREADS for part in walk(plan["graph"])):
+    if rng.random() >= SHARE or any(
+        part["kind"] in OUTSIDE_THREADS for part in walk(plan["graph"])
+    ):
         return plan
     return {key: plan[key] for key in PROGRAM if key in plan} | _Generator(rng, is_served).fields()
 
@@ -45,7 +62,9 @@ class _Generator:
             events.insert(rng.randint(1, len(events)), erase | self._maybe(0.8, user="ann"))
         if self._is_served:
             options = self._maybe(0.25, crowded=True) | self._maybe(0.25, thread_tags=True)
-            auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(0.5, identity="dict")
+            auth = self._maybe(0.5, handlers=rng.choice(["general", "members"])) | self._maybe(
+                0.5, identity="dict"
+            )
         else:
             options, auth = {"ids": ["chat-1", rng.choice(UNUSUAL_IDS), "chat-10", "chat-2"]}, {}
         return {"operator": options | self._maybe(0.4, scheduled=True), **auth, "events": events}
@@ -54,20 +73,47 @@ class _Generator:
         return self._maybe(0.35, user="bob") | self._maybe(0.25, slot=1)
 
     def _turn(self) -> Part:
-        kind = self._rng.choice(["message", "message", "answer", "answer", "stateless" if self._is_served else "message"])
+        kind = self._rng.choice(
+            [
+                "message",
+                "message",
+                "answer",
+                "answer",
+                "stateless" if self._is_served else "message",
+            ]
+        )
         return {"kind": kind, **self._thread(), **self._maybe(0.2, large=True)}
 
     def _with_turn(self, command: Part, chance: float) -> Part:
         """Return a command, or a message during whose run the operator gives that command."""
         if self._rng.random() >= chance:
             return command | self._thread()
-        options = self._maybe(0.3, large=True) | (self._maybe(0.3, queued=True) if self._is_served else {})
-        return {"kind": "message", **self._thread(), **options, "during": {**command, "at": self._rng.randrange(4)}}
+        options = self._maybe(0.3, large=True) | (
+            self._maybe(0.3, queued=True) if self._is_served else {}
+        )
+        return {
+            "kind": "message",
+            **self._thread(),
+            **options,
+            "during": {**command, "at": self._rng.randrange(4)},
+        }
 
     def _command(self) -> Part:
         rng = self._rng
         parts = ["checkpoints", "record", "all"] if self._is_served else ["checkpoints"]
-        kind = rng.choice(["restore", "partial", "partial", "rollback", "rollback", "delete", "undelete", "retention", "backup"])
+        kind = rng.choice(
+            [
+                "restore",
+                "partial",
+                "partial",
+                "rollback",
+                "rollback",
+                "delete",
+                "undelete",
+                "retention",
+                "backup",
+            ]
+        )
         if kind == "restore":
             return {"kind": kind, **(self._maybe(0.5, outage_hours=2) if self._is_served else {})}
         command: Part = {"kind": kind}
@@ -75,4 +121,6 @@ class _Generator:
             command |= {"part": rng.choice([*parts, "all"]), **self._maybe(0.5, at_time=True)}
         elif kind == "rollback":
             command |= {"part": rng.choice(parts[:2]), "back": rng.randint(1, 8)}
-        return self._with_turn(command, 0.25 if self._is_served or kind in ("backup", "retention") else 0)
+        return self._with_turn(
+            command, 0.25 if self._is_served or kind in ("backup", "retention") else 0
+        )

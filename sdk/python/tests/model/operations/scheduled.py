@@ -40,14 +40,18 @@ class Schedule:
         """Wait until the node reports that its backups lack the agents that have been purged so far."""
         now = self._stage.node.now()
         behind = Violation(Invariant.ERASURE, "behind", "the node does not purge its backups")
-        self._stage.until(lambda: None if self._purged_until() > now else behind, extra=2 * ARCHIVE_EVERY)
+        self._stage.until(
+            lambda: None if self._purged_until() > now else behind, extra=2 * ARCHIVE_EVERY
+        )
 
     def stop(self) -> list[pathlib.Path]:
         """End the schedule, so that no file is renamed any more. Return the complete files."""
         node = self._stage.node
         node.flags = []
         node.restart()
-        listed = json.loads(node.cli("backup", "list", "--backup-to", self._location, "--output", "json"))
+        listed = json.loads(
+            node.cli("backup", "list", "--backup-to", self._location, "--output", "json")
+        )
         files = [self._location / file["name"] for file in listed if file["complete"]]
         self._stage.count("operator: scheduled backups", len(files))
         return files

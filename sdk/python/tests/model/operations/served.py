@@ -45,7 +45,10 @@ class Served(Service):
         return server.inbox.pop()
 
     def create(self, user: str, *, ttl_minutes: float = 0) -> Thread:
-        metadata = {**(CROWD if "crowded" in self._plan["operator"] else {}), "title": self._title(user, 0)}
+        metadata = {
+            **(CROWD if "crowded" in self._plan["operator"] else {}),
+            "title": self._title(user, 0),
+        }
         body = {"metadata": metadata, **({"ttl": {"ttl": ttl_minutes}} if ttl_minutes else {})}
         return _thread(user, self._users[user].call("/threads", body)["thread_id"])
 
@@ -54,17 +57,34 @@ class Served(Service):
         return f"turn {turn} of {user if self._uses_tags else MARKERS[user]}"
 
     def _body(self, user: str, request: Part) -> Part:
-        body = {"assistant_id": "chat", "context": request["context"], "stream_mode": ["values", "updates"]}
+        body = {
+            "assistant_id": "chat",
+            "context": request["context"],
+            "stream_mode": ["values", "updates"],
+        }
         if self._uses_tags:
             body["config"] = {"configurable": {"thread_tags": [self.tag(user)]}}
         return body | {"input": {"messages": [{"role": "user", "content": human_text(request)}]}}
 
     def begin(self, thread: Thread, request: Part) -> Callable[[], str | None]:
-        user, path, body = self._users[thread.user], f"/threads/{thread.id}", self._body(thread.user, request)
-        user.call(path, {"metadata": {"title": self._title(thread.user, request["number"])}}, method="PATCH")
+        user, path, body = (
+            self._users[thread.user],
+            f"/threads/{thread.id}",
+            self._body(thread.user, request),
+        )
+        user.call(
+            path,
+            {"metadata": {"title": self._title(thread.user, request["number"])}},
+            method="PATCH",
+        )
         if request["kind"] == "answer":
             tasks = user.call(f"{path}/state")["tasks"]
-            questions = {each["id"]: each["value"] for task in tasks if task["result"] is None for each in task["interrupts"]}
+            questions = {
+                each["id"]: each["value"]
+                for task in tasks
+                if task["result"] is None
+                for each in task["interrupts"]
+            }
             del body["input"]
             body |= {"command": {"resume": answers_to(questions, request)}} if questions else {}
         run_id = user.call(f"{path}/runs", body)["run_id"]
@@ -96,28 +116,53 @@ class Served(Service):
         user, path = self._users[thread.user], f"/threads/{thread.id}"
 
         def search(**query: object) -> list[Part]:
-            found = user.call("/threads/search", {**query, "select": ["thread_id", "status", "metadata"]})
+            found = user.call(
+                "/threads/search", {**query, "select": ["thread_id", "status", "metadata"]}
+            )
             return [each for each in found if each["thread_id"] == thread.id]
 
         listed, response = search(), user.send("GET", f"{path}/state")
         if not listed and response.status == 404:
             return views.append(None)
         if not listed or not response.is_success:
-            return Violation(Invariant.RESTORES, "listed", f"the list has {listed}, but the state is {response}")
-        state, status, title = json.loads(response.text), listed[0]["status"], listed[0]["metadata"]["title"]
+            return Violation(
+                Invariant.RESTORES, "listed", f"the list has {listed}, but the state is {response}"
+            )
+        state, status, title = (
+            json.loads(response.text),
+            listed[0]["status"],
+            listed[0]["metadata"]["title"],
+        )
         tasks = [task for task in state["tasks"] if task["result"] is None]
         questions = sorted(str(each["value"]) for task in tasks for each in task["interrupts"])
         if status == "busy":
             return Violation(Invariant.PROGRESS, "busy", f"{thread.name} stays busy")
-        is_true = status == "interrupted" if questions else (status == "idle" or (status == "interrupted" and state["next"]))
+        is_true = (
+            status == "interrupted"
+            if questions
+            else (status == "idle" or (status == "interrupted" and state["next"]))
+        )
         if not is_true:
-            return Violation(Invariant.RESTORES, "status", f"{thread.name} is {status}, with {questions} before {state['next']}")
+            return Violation(
+                Invariant.RESTORES,
+                "status",
+                f"{thread.name} is {status}, with {questions} before {state['next']}",
+            )
         for query in ({"status": status}, {"metadata": {"title": title}}):
             if not search(**query):
-                return Violation(Invariant.RESTORES, "search", f"the search for {query} omits {thread.name}")
+                return Violation(
+                    Invariant.RESTORES, "search", f"the search for {query} omits {thread.name}"
+                )
         if (shown := user.call(path)["status"]) != status:
-            return Violation(Invariant.RESTORES, "status", f"{thread.name} is listed as {status}, and shown as {shown}")
-        messages = [f"{each['type']}: {each['content']}" for each in (state["values"] or {}).get("messages", [])]
+            return Violation(
+                Invariant.RESTORES,
+                "status",
+                f"{thread.name} is listed as {status}, and shown as {shown}",
+            )
+        messages = [
+            f"{each['type']}: {each['content']}"
+            for each in (state["values"] or {}).get("messages", [])
+        ]
         return views.append(View(messages, sorted(state["next"]), questions, status))
 
     def delete(self, thread: Thread) -> None:

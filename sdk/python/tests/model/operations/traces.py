@@ -27,9 +27,17 @@ def if_found(node: Node, *arguments: str | pathlib.Path) -> None:
 
 def check_cluster(hawser: Hawser, marker: str, place: str = "the cluster") -> None:
     """Raise a violation if a version, a label, a tag, a message or a stream contains a marker."""
-    holders = [info.name for info in hawser.agents() if any(marker.encode() in data for data in _contents(hawser, info.name))]
+    holders = [
+        info.name
+        for info in hawser.agents()
+        if any(marker.encode() in data for data in _contents(hawser, info.name))
+    ]
     if holders:
-        raise Violation(Invariant.ERASURE, "left", f"after the erasure, {place} has the user's data in {holders}")
+        raise Violation(
+            Invariant.ERASURE,
+            "left",
+            f"after the erasure, {place} has the user's data in {holders}",
+        )
 
 
 def check_trash(node: Node, hawser: Hawser, marker: str) -> None:

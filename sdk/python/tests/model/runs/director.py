@@ -54,14 +54,18 @@ class Director:
         self.workers.fill()
         for event in self.plan["events"]:
             self.apply(event)
-            if self.has_edits or not event.get("hasty"):  # otherwise the next event races with this one's consequences
+            if self.has_edits or not event.get(
+                "hasty"
+            ):  # otherwise the next event races with this one's consequences
                 self.session.settle()
         self.finish()
 
     def apply(self, event: Event) -> None:
         kind = event["kind"]
         if _is_crash(event) and self.has_crashed_run():
-            if kind != "deploy":  # workers execute runs that have crashed twice one at a time, and held calls would stall that
+            if (
+                kind != "deploy"
+            ):  # workers execute runs that have crashed twice one at a time, and held calls would stall that
                 self.session.note("skipped", kind)
                 return
             event = {**event, "stop": "terminate"}
@@ -75,7 +79,9 @@ class Director:
     # Inputs.
 
     def start(self, event: Event) -> None:
-        for workflow in [each for each in self.plan["workflows"] if each["id"] == event["workflow"]]:
+        for workflow in [
+            each for each in self.plan["workflows"] if each["id"] == event["workflow"]
+        ]:
             name = f"r{next(self.numbers)}"
             with self.stage.lock:
                 self.session.reference.runs[name] = Run(name, workflow, id=f"{PREFIX}/{name}")
@@ -89,14 +95,24 @@ class Director:
     def feed(self, event: Event, root: Run | None = None) -> bool:
         """Give a run or its children one thing that they wait for, and report whether there was any."""
         with self.stage.lock:
-            runs = [run for run in self.session.runs() if not root or run in self.session.reference.tree(root)]
+            runs = [
+                run
+                for run in self.session.runs()
+                if not root or run in self.session.reference.tree(root)
+            ]
         sleeping = [run for run in self.session.in_state("sleeping") if run in runs]
-        receivers = [run for run in sleeping if any(op["kind"] == "receive" for op in run.pending())]
+        receivers = [
+            run for run in sleeping if any(op["kind"] == "receive" for op in run.pending())
+        ]
         if held := [each for each in self.session.held() if not root or each[0] in runs]:
             self.session.release_calls(held if event.get("all") else pick(event, held))
         elif questions := [each for each in self.questions() if each[0] in runs]:
             self.answer_question(*pick(event, questions)[0])
-        elif failed := [run for run in self.session.in_state("failed") if run in runs and not self.is_seen_by_parent(run)]:
+        elif failed := [
+            run
+            for run in self.session.in_state("failed")
+            if run in runs and not self.is_seen_by_parent(run)
+        ]:
             self.retry_runs(pick(event, failed))
         elif receivers and not event.get("timeout"):
             self.send_to(pick(event, receivers)[0])
@@ -107,11 +123,16 @@ class Director:
         return True
 
     def release(self, event: Event) -> None:
-        self.session.release_calls(self.session.held() if event.get("all") else pick(event, self.session.held()))
+        self.session.release_calls(
+            self.session.held() if event.get("all") else pick(event, self.session.held())
+        )
 
     def send(self, event: Event) -> None:
         active = self.session.in_state("open", "sleeping", "waiting", "failed")
-        for run in pick(event, [run for run in active if any(op["kind"] == "receive" for op in run.ops().values())]):
+        for run in pick(
+            event,
+            [run for run in active if any(op["kind"] == "receive" for op in run.ops().values())],
+        ):
             self.send_to(run)
 
     def send_to(self, run: Run) -> None:
@@ -120,7 +141,9 @@ class Director:
         with self.stage.lock:
             run.inbox.append(message)
         try:
-            with hawserdb.Hawser(self.stage.node.url, timeout=120) as sender:  # the subject served tests lasting senders
+            with hawserdb.Hawser(
+                self.stage.node.url, timeout=120
+            ) as sender:  # the subject served tests lasting senders
                 durable.send(run.id, message[0], hawser=sender)
         except hawserdb.Invalid as error:
             if durable.status(run.id, hawser=self.hawser).state not in ("done", "cancelled"):
@@ -130,10 +153,23 @@ class Director:
 
     def questions(self) -> list[tuple[Run, str]]:
         """Return the questions that can be answered at once. One that the code no longer reaches may be withdrawn."""
-        self.session.statuses |= {run.name: durable.status(run.id, hawser=self.hawser) for run in self.session.in_state("waiting")}
-        asking = [run for run in self.session.in_state("waiting") if not self.session.statuses[run.name].owner]
-        found = [(run, text) for run in asking for text in self.session.statuses[run.name].questions]
-        return [(run, text) for run, text in found if text[:-1] not in run.ops() or text[:-1] in run.executions[-1].reached]
+        self.session.statuses |= {
+            run.name: durable.status(run.id, hawser=self.hawser)
+            for run in self.session.in_state("waiting")
+        }
+        asking = [
+            run
+            for run in self.session.in_state("waiting")
+            if not self.session.statuses[run.name].owner
+        ]
+        found = [
+            (run, text) for run in asking for text in self.session.statuses[run.name].questions
+        ]
+        return [
+            (run, text)
+            for run, text in found
+            if text[:-1] not in run.ops() or text[:-1] in run.executions[-1].reached
+        ]
 
     def answer(self, event: Event) -> None:
         for run, text in pick(event, self.questions()):
@@ -152,15 +188,23 @@ class Director:
             self.cancel_tree(run)
             return
         self.session.note("answer", f"{run.name} {text} {value}")
-        with contextlib.suppress(*[hawserdb.Invalid] * text.endswith(DOUBT)):  # a late outcome has answered it
+        with contextlib.suppress(
+            *[hawserdb.Invalid] * text.endswith(DOUBT)
+        ):  # a late outcome has answered it
             durable.answer(run.id, value, question=text, hawser=self.hawser)
 
     def is_answered_late(self, run: Run, text: str) -> bool:
         """Give a worker that has lost a run time to record the outcome of its call, and report whether it has done so."""
         resumed = self.session.observer.resumed - self.session.observer.gone
         with self.stage.lock:
-            calls = [record.calls[-1] for record in run.records.values() if record.calls and not record.outcomes]
-            has_outcome = any(call.pid in resumed and call.is_interrupted and not call.is_held for call in calls)
+            calls = [
+                record.calls[-1]
+                for record in run.records.values()
+                if record.calls and not record.outcomes
+            ]
+            has_outcome = any(
+                call.pid in resumed and call.is_interrupted and not call.is_held for call in calls
+            )
         for _ in range(MAX_LATE_POLLS if has_outcome else 0):
             if text not in durable.status(run.id, hawser=self.hawser).questions:
                 self.session.note("late outcome", run.name)
@@ -171,11 +215,28 @@ class Director:
     def advance(self, event: Event) -> None:
         """Advance the clock past the next deadline, or by half the time until then."""
         with self.stage.lock:
-            waits = [(run, op) for run in self.session.runs() if run.executions for op in run.pending() if "hours" in op]
-            ends = [
-                min(self.session.reference.deadline(run, op), self.session.reference.now + op["hours"] + 1) for run, op in waits
+            waits = [
+                (run, op)
+                for run in self.session.runs()
+                if run.executions
+                for op in run.pending()
+                if "hours" in op
             ]
-            hours = min((end - self.session.reference.now for end in ends if end > self.session.reference.now), default=0)
+            ends = [
+                min(
+                    self.session.reference.deadline(run, op),
+                    self.session.reference.now + op["hours"] + 1,
+                )
+                for run, op in waits
+            ]
+            hours = min(
+                (
+                    end - self.session.reference.now
+                    for end in ends
+                    if end > self.session.reference.now
+                ),
+                default=0,
+            )
             hours = hours // 2 if event.get("short") else math.ceil(hours)
         if hours:
             for run in self.session.in_state("done"):  # streams expire
@@ -211,7 +272,9 @@ class Director:
         with self.stage.lock:
             for run in runs:
                 run.retry = "due"
-                while run.culprit and (run := self.session.reference.runs.get(f"{run.name}/{run.culprit['id']}")):
+                while run.culprit and (
+                    run := self.session.reference.runs.get(f"{run.name}/{run.culprit['id']}")
+                ):
                     run.retry = "allowed"
 
     def is_seen_by_parent(self, run: Run) -> bool:
@@ -220,7 +283,12 @@ class Director:
 
     def cancel(self, event: Event) -> None:
         for run in pick(
-            event, [run for run in self.session.in_state("open", "sleeping", "waiting", "failed") if "/" not in run.name]
+            event,
+            [
+                run
+                for run in self.session.in_state("open", "sleeping", "waiting", "failed")
+                if "/" not in run.name
+            ],
         ):
             self.cancel_tree(run)
 
@@ -233,7 +301,9 @@ class Director:
         with self.stage.lock:
             for run in self.session.reference.tree(root):
                 run.is_cancelled = True
-                run.before_cancel = {name for execution in run.executions for name in execution.reached}
+                run.before_cancel = {
+                    name for execution in run.executions for name in execution.reached
+                }
 
     def backup(self, _: Event) -> None:
         if self.has_crashed_run():  # the restore would be its second crash
@@ -242,11 +312,16 @@ class Director:
         changes, archive = self.session.reference.changes, self.stage.node.backup()
         with self.stage.lock:
             is_exact = changes == self.session.reference.changes and all(
-                not status.owner or self.session.reference.runs[name].held() for name, status in self.session.statuses.items()
+                not status.owner or self.session.reference.runs[name].held()
+                for name, status in self.session.statuses.items()
             )
             if is_exact:
                 self.session.note("backup")
-                self.archive = archive, copy.deepcopy(self.session.reference), self.session.statuses.copy()
+                self.archive = (
+                    archive,
+                    copy.deepcopy(self.session.reference),
+                    self.session.statuses.copy(),
+                )
 
     def restore(self, _: Event) -> None:
         """Lose the cluster and the workers. The reference returns to the time of the backup, and the clock does not."""
@@ -261,7 +336,10 @@ class Director:
             for run in reference.runs.values():
                 self.workers.forget_calls(run)
         self.session.note("restore", runs=list(reference.runs.values()))
-        found = {status.id: (status.state, status.questions) for status in durable.list(PREFIX, ended=True, hawser=self.hawser)}
+        found = {
+            status.id: (status.state, status.questions)
+            for status in durable.list(PREFIX, ended=True, hawser=self.hawser)
+        }
         for name, status in statuses.items():
             if not status.owner and found.get(status.id) != (status.state, status.questions):
                 text = f"the backup had {status}, and the restore has {found.get(status.id)}"
@@ -282,7 +360,9 @@ class Director:
         """Stop all workers, let inputs arrive, and start workers again."""
         self.workers.stop_all(event.get("stop", "terminate"))
         for inner in event["events"]:
-            self.session.statuses |= {run.name: durable.status(run.id, hawser=self.hawser) for run in self.session.runs()}
+            self.session.statuses |= {
+                run.name: durable.status(run.id, hawser=self.hawser) for run in self.session.runs()
+            }
             self.apply(inner)
         self.workers.fill()
 
@@ -316,12 +396,18 @@ class Director:
             if not self.feed({"all": True}):
                 break
         else:
-            raise Violation(Invariant.PROGRESS, "endless", f"the runs do not end: {self.session.statuses}")
-        self.retry({"prefix": True})  # every failure that is left was handled, so this must change nothing
+            raise Violation(
+                Invariant.PROGRESS, "endless", f"the runs do not end: {self.session.statuses}"
+            )
+        self.retry(
+            {"prefix": True}
+        )  # every failure that is left was handled, so this must change nothing
         self.session.settle()
         for run in self.session.in_state("done"):
             check_result(self.session, run)
             check_stream(self.session, run)
         for run in self.session.in_state("done"):
             if run.inbox and not re.search("unread|message", str(self.session.statuses[run.name])):
-                raise run.violation(Invariant.MESSAGES, "unread", f"its status omits the unread {run.inbox[0][0]!r}")
+                raise run.violation(
+                    Invariant.MESSAGES, "unread", f"its status omits the unread {run.inbox[0][0]!r}"
+                )

@@ -24,7 +24,10 @@ from model.runs.probe import Declined, Probe
 
 BLOCK = 2.0  # seconds for which the host "blocking" blocks its loop
 LINGER = 0.3  # seconds for which a database stays in use after its call, so that other steps can begin to block
-SLICE, SLICES = 0.6, 8  # the host "slices" blocks its loop this long and this often, and yields in between
+SLICE, SLICES = (
+    0.6,
+    8,
+)  # the host "slices" blocks its loop this long and this often, and yields in between
 BLOCKERS, MAX_BLOCK = ["blocking", "slices"], SLICE * SLICES
 MAX_LATE_SLICES = 4  # asyncio wakes a sleeper within three iterations of its loop
 
@@ -37,7 +40,9 @@ _slices: list[float] = []  # the start of each slice
 
 def _outcome(response: dict[str, Any]) -> str:
     if response["failure"]:
-        raise {"final": Declined, "transient": ConnectionResetError}[response["failure"]](response["receipt"])
+        raise {"final": Declined, "transient": ConnectionResetError}[response["failure"]](
+            response["receipt"]
+        )
     return response["receipt"]
 
 
@@ -61,7 +66,14 @@ def _take_number(at: Probe, op: str, seconds: float = 0) -> None:
         time.sleep(seconds)
     last, _numbers = _numbers, number
     if last != number - 1:
-        send(at.message("broken", op, check="interleaved", text=f"another coroutine has taken number {number} too"))
+        send(
+            at.message(
+                "broken",
+                op,
+                check="interleaved",
+                text=f"another coroutine has taken number {number} too",
+            )
+        )
 
 
 def call(at: Probe, op: str, stream: bool = False) -> str:
@@ -74,11 +86,16 @@ def call(at: Probe, op: str, stream: bool = False) -> str:
 
 def call_after_subprocess(at: Probe, op: str, stream: bool = False) -> str:
     with _guard(at, op):
-        assert subprocesses.run(["echo", op], capture_output=True, check=True).stdout == f"{op}\n".encode()
+        assert (
+            subprocesses.run(["echo", op], capture_output=True, check=True).stdout
+            == f"{op}\n".encode()
+        )
     return call(at, op, stream)
 
 
-async def _streaming(at: Probe, op: str, stream: bool, response: Callable[[], Awaitable[Any]]) -> str:
+async def _streaming(
+    at: Probe, op: str, stream: bool, response: Callable[[], Awaitable[Any]]
+) -> str:
     if stream:
         await at.run.stream(f"{op} begins")
     with _guard(at, op):
@@ -91,7 +108,9 @@ async def _streaming(at: Probe, op: str, stream: bool, response: Callable[[], Aw
 
 def host(function: Callable[[Probe, str], Awaitable[Any]]) -> Callable[..., Awaitable[str]]:
     """Turn a coroutine function that returns the world's response into the body of a step."""
-    return lambda at, op, stream=False: _streaming(at, op, stream, functools.partial(function, at, op))
+    return lambda at, op, stream=False: _streaming(
+        at, op, stream, functools.partial(function, at, op)
+    )
 
 
 def _request(at: Probe, op: str) -> Coroutine[Any, Any, Any]:
@@ -121,7 +140,11 @@ async def sqlalchemy(at: Probe, op: str) -> Any:
         responses.append(send(at.message("call", op)))
         time.sleep(LINGER)
 
-    event.listen(engine.sync_engine, "connect", lambda connection, _: connection.create_function("world", 0, world))
+    event.listen(
+        engine.sync_engine,
+        "connect",
+        lambda connection, _: connection.create_function("world", 0, world),
+    )
     async with engine.connect() as database:
         await database.execute(text("select world()"))
     await engine.dispose()
@@ -139,7 +162,14 @@ async def heartbeat(at: Probe, op: str) -> Any:
                 await asyncio.sleep(1)
             finally:
                 if (late := sum(start > deadline for start in _slices)) > MAX_LATE_SLICES:
-                    send(at.message("broken", op, check="late-timer", text=f"a timer was not served in {late} turns of the loop"))
+                    send(
+                        at.message(
+                            "broken",
+                            op,
+                            check="late-timer",
+                            text=f"a timer was not served in {late} turns of the loop",
+                        )
+                    )
 
     task = asyncio.ensure_future(beat())
     try:

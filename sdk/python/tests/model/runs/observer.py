@@ -27,7 +27,9 @@ class Observer:
         self.stage, self.reference, self.threads = stage, reference, threads
         self.receipts = itertools.count(1)
         self.gone: set[int] = set()  # the processes whose reports no longer count
-        self.resumed: set[int] = set()  # the processes that were paused, and may begin a run that they have lost
+        self.resumed: set[int] = (
+            set()
+        )  # the processes that were paused, and may begin a run that they have lost
         self._ignored: set[str] = set()  # such executions
         stage.listen(self.handle)
 
@@ -43,9 +45,21 @@ class Observer:
         reference.changes += 1
         run = reference.runs[message["run"]]
         if kind == "begin":
-            self.stage.note(f"  {run.name} {'replays' if run.executions else 'begins'} in version {message['version']}")
-            reference.begin(run.name, message["id"], Execution(message["execution"], message["version"], message["pid"]))
-            self.stage.count("replays after a deploy" if run.has_crossed else "replays" if run.executions[1:] else "runs")
+            self.stage.note(
+                f"  {run.name} {'replays' if run.executions else 'begins'} in version {message['version']}"
+            )
+            reference.begin(
+                run.name,
+                message["id"],
+                Execution(message["execution"], message["version"], message["pid"]),
+            )
+            self.stage.count(
+                "replays after a deploy"
+                if run.has_crossed
+                else "replays"
+                if run.executions[1:]
+                else "runs"
+            )
             return None
         execution = next(each for each in run.executions if each.id == message["execution"])
         op = run.ops(execution.version)[message["op"]]
@@ -58,9 +72,15 @@ class Observer:
                 self.stage.count(op.get("host") or op["kind"])
             reference.saw(run, execution, op, message["outcome"])
         elif kind == "broken":
-            raise run.violation(Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}")
-        elif kind == "call" or not any(not call.is_held for call in record.calls):  # only the first connection is slow
-            call = Call(f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id, reference.now)
+            raise run.violation(
+                Invariant.ISOLATION, message["check"], f"{op['id']}: {message['text']}"
+            )
+        elif kind == "call" or not any(
+            not call.is_held for call in record.calls
+        ):  # only the first connection is slow
+            call = Call(
+                f"{op['id']}#{next(self.receipts)}", message["pid"], execution.id, reference.now
+            )
             if kind == "call":
                 self.stage.note(f"  {run.name} calls {call.receipt}")
                 reference.call(run, op, call)
@@ -75,7 +95,10 @@ class Observer:
     def _is_owner(self, message: dict[str, Any]) -> bool:
         self.stage.lock.release()
         try:
-            return f"-{message['pid']}-" in durable.status(message["id"], hawser=self.stage.hawser).owner
+            return (
+                f"-{message['pid']}-"
+                in durable.status(message["id"], hawser=self.stage.hawser).owner
+            )
         finally:
             self.stage.lock.acquire()
 
@@ -83,11 +106,25 @@ class Observer:
         """Return what a run has yet to do before it waits for the next event. Raise if it has done something wrong."""
         if run.is_cancelled:
             is_over = not status or status.state in ("cancelled", "done", "failed")
-            return None if is_over else run.violation(Invariant.PROGRESS, "not-cancelled", f"it is {status}")
-        busy = [each for each in self.reference.runs.values() if each is not run and _has_calls_in_flight(each)]
+            return (
+                None
+                if is_over
+                else run.violation(Invariant.PROGRESS, "not-cancelled", f"it is {status}")
+            )
+        busy = [
+            each
+            for each in self.reference.runs.values()
+            if each is not run and _has_calls_in_flight(each)
+        ]
         if not status or not run.executions or run.retry == "due":
-            is_due = len(busy) < self.threads and (run.retry or "/" not in run.name)  # a parent answers for the start of its child
-            return run.violation(Invariant.PROGRESS, "not-started", "no worker executes it") if is_due else None
+            is_due = len(busy) < self.threads and (
+                run.retry or "/" not in run.name
+            )  # a parent answers for the start of its child
+            return (
+                run.violation(Invariant.PROGRESS, "not-started", "no worker executes it")
+                if is_due
+                else None
+            )
         if self._is_regained(run, status):
             return None
         if status.state == "failed" and not re.search("Declined|RunFailed", status.reason):
@@ -100,7 +137,12 @@ class Observer:
     def _is_regained(self, run: Run, status: RunStatus) -> bool:
         """Report whether a worker has claimed its run again after a pause, and still waits for its earlier calls."""
         last = run.executions[-1]
-        calls = [call for record in run.records.values() for call in record.calls if call.execution == last.id]
+        calls = [
+            call
+            for record in run.records.values()
+            for call in record.calls
+            if call.execution == last.id
+        ]
         is_waiting = any(call.is_held and call.is_interrupted for call in calls)
         return is_waiting and last.pid in self.resumed and f"-{last.pid}-" in status.owner
 
@@ -109,19 +151,33 @@ class Observer:
         if not pending or run.culprit:
             if held or (status.state == ("failed" if pending else "done") and not status.owner):
                 return None
-            return run.violation(Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}")
-        if held and self._may_be_asking(run):  # a question stops all branches, and appears when their steps have ended
+            return run.violation(
+                Invariant.PROGRESS, "not-ended", f"its code has ended, but {status}"
+            )
+        if held and self._may_be_asking(
+            run
+        ):  # a question stops all branches, and appears when their steps have ended
             return None
-        ready = [op for op in pending if not (self.reference.is_blocked(run, op) or self._lacks_thread(run, op))]
-        has_threads = not run.workflow.get("async") and any(op["kind"] == "gather" for op in run.ops().values())
+        ready = [
+            op
+            for op in pending
+            if not (self.reference.is_blocked(run, op) or self._lacks_thread(run, op))
+        ]
+        has_threads = not run.workflow.get("async") and any(
+            op["kind"] == "gather" for op in run.ops().values()
+        )
         if has_threads and status.state == "sleeping" and len(ready) < len(pending):
             return None  # the manual allows a thread that is between two steps to stop with its run
         if ready:
-            return run.violation(Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}")
+            return run.violation(
+                Invariant.PROGRESS, "stuck", f"{ready[0]['id']} is due, but {status}"
+            )
         if held:
             return None
         if status.state != "sleeping" or status.owner:
-            return run.violation(Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}")
+            return run.violation(
+                Invariant.PROGRESS, "not-suspended", f"it only waits, but {status}"
+            )
         self._confirm(run, [] if has_threads else [op["id"] for op in pending])
         return None
 
@@ -129,11 +185,15 @@ class Observer:
         """Report whether an operation waits for a due child while held calls, also the parent's, occupy all threads."""
         child = self.reference.runs.get(f"{run.name}/{op['id']}")
         is_due = bool(child and (child.retry or not child.executions))
-        return is_due and sum(map(_has_calls_in_flight, self.reference.runs.values())) >= self.threads
+        return (
+            is_due and sum(map(_has_calls_in_flight, self.reference.runs.values())) >= self.threads
+        )
 
     def _may_be_asking(self, run: Run) -> bool:
         for op in run.pending():
-            if (op["kind"] == "ask" and self.reference.is_blocked(run, op)) or (op.get("once") and run.executions[1:]):
+            if (op["kind"] == "ask" and self.reference.is_blocked(run, op)) or (
+                op.get("once") and run.executions[1:]
+            ):
                 return True
         return run.has_crossed
 
@@ -147,14 +207,18 @@ class Observer:
         self._confirm(run, [op["id"] for op in reached])
         stale = [op for op in reached if not self.reference.is_blocked(run, op)]
         if stale or (not reached and len(own) == len(status.questions)):
-            return run.violation(Invariant.QUESTIONS, "stale", f"{(stale or own)[0]['id']} is still open")
+            return run.violation(
+                Invariant.QUESTIONS, "stale", f"{(stale or own)[0]['id']} is still open"
+            )
         return None
 
     def is_expected(self, run: Run, question: str) -> bool:
         """Report whether the rules allow a question that is not the program's own."""
         if question.endswith(DOUBT):
             has_fault = self.reference.has_short_claims or "terminate" in run.events
-            return has_fault and any(op.get("once") and not run.records[name].outcomes for name, op in run.ops().items())
+            return has_fault and any(
+                op.get("once") and not run.records[name].outcomes for name, op in run.ops().items()
+            )
         return run.may_ask_about_replay()
 
     def _confirm(self, run: Run, names: list[str]) -> None:
@@ -165,4 +229,8 @@ class Observer:
 
 
 def _has_calls_in_flight(run: Run) -> bool:
-    return any(call.is_held and not call.is_dead for record in run.records.values() for call in record.calls)
+    return any(
+        call.is_held and not call.is_dead
+        for record in run.records.values()
+        for call in record.calls
+    )

@@ -47,4 +47,6 @@ class Reached:
         self._probe, self._op = probe, op
 
     def saw(self, outcome: Any) -> None:
-        self._probe.report(self._op, outcome["run"] if isinstance(outcome, dict) else outcome)  # a child is known by its name
+        self._probe.report(
+            self._op, outcome["run"] if isinstance(outcome, dict) else outcome
+        )  # a child is known by its name

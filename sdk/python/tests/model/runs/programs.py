@@ -36,15 +36,44 @@ from model.plans import Plan
 Op = dict[str, Any]
 
 # The keys that the shrinker may delete.
-OPTIONAL = {"async", "style", "host", "once", "stream", "failure", "handler", "edit", "kept", "key", "spawn", "as_completed"}
-OPTIONAL |= {"announce", "uvloop", "field", "threads", "workers", "pick", "all", "hasty", "stop", "prefix", "short", "timeout"}
+OPTIONAL = {
+    "async",
+    "style",
+    "host",
+    "once",
+    "stream",
+    "failure",
+    "handler",
+    "edit",
+    "kept",
+    "key",
+    "spawn",
+    "as_completed",
+}
+OPTIONAL |= {
+    "announce",
+    "uvloop",
+    "field",
+    "threads",
+    "workers",
+    "pick",
+    "all",
+    "hasty",
+    "stop",
+    "prefix",
+    "short",
+    "timeout",
+}
 OPTIONAL |= {"group", "chained", "jitter", "keyed"}
 
 WAITS = ("sleep", "receive")
 ANCHORS = ("step", "child", "ask")
 ASYNC_KINDS = ("race", "connect")
 BLOCKING_HOSTS = (None, "subprocess")
-REPLACING_EDITS = ("rekey", "argument")  # after these edits, the old record must not count for the new operation
+REPLACING_EDITS = (
+    "rekey",
+    "argument",
+)  # after these edits, the old record must not count for the new operation
 
 
 def version_of(body: list[Op], version: int) -> list[Op]:
@@ -57,7 +86,10 @@ def version_of(body: list[Op], version: int) -> list[Op]:
 
 
 def _edited(op: Op, version: int) -> Op:
-    op = {**op, **{part: version_of(op[part], version) for part in ("body", "handler") if part in op}}
+    op = {
+        **op,
+        **{part: version_of(op[part], version) for part in ("body", "handler") if part in op},
+    }
     if "branches" in op:
         op["branches"] = [version_of(branch, version) for branch in op["branches"]]
     edit = op.get("edit")
@@ -82,7 +114,11 @@ def operations(body: list[Op]) -> Iterator[Op]:
     """Yield all operations of one workflow in source order, without those of its children."""
     for op in body:
         yield op
-        for inner in [*op.get("branches", ()), op.get("handler", ()), () if op["kind"] == "child" else op.get("body", ())]:
+        for inner in [
+            *op.get("branches", ()),
+            op.get("handler", ()),
+            () if op["kind"] == "child" else op.get("body", ()),
+        ]:
             yield from operations(list(inner))
 
 
@@ -97,14 +133,22 @@ def steps_of(pool: Op, item: Op) -> list[Op]:
     step = {**pool, **item, "kind": "step", "pool": pool}
     if not pool.get("chained"):
         return [step]
-    key = {"kind": "step", "id": f"{item['id']}key", "home": "keys", "name": f"{pool['id']}_key", "is_key": True}
+    key = {
+        "kind": "step",
+        "id": f"{item['id']}key",
+        "home": "keys",
+        "name": f"{pool['id']}_key",
+        "is_key": True,
+    }
     return [key if pool.get("keyed") else key | {"style": "decorated"}, step]
 
 
 def workflows_of(roots: list[Op]) -> Iterator[Op]:
     """Yield workflows and all their children, children first."""
     for workflow in roots:
-        yield from workflows_of([op for op in operations(workflow["body"]) if op["kind"] == "child"])
+        yield from workflows_of(
+            [op for op in operations(workflow["body"]) if op["kind"] == "child"]
+        )
         yield workflow
 
 
@@ -121,9 +165,14 @@ def can_fail(op: Op) -> bool:
 
 def is_sound(plan: Plan) -> bool:
     """Report whether a plan can be rendered, and whether the replay rules give it exactly the results of the reference."""
-    if _may_look_moved([op for each in workflows_of(plan["workflows"]) for op in operations(each["body"])]):
+    if _may_look_moved(
+        [op for each in workflows_of(plan["workflows"]) for op in operations(each["body"])]
+    ):
         return False
-    return all(_is_well_formed(each) and _is_unambiguous(each, rolls_back(plan)) for each in workflows_of(plan["workflows"]))
+    return all(
+        _is_well_formed(each) and _is_unambiguous(each, rolls_back(plan))
+        for each in workflows_of(plan["workflows"])
+    )
 
 
 def rolls_back(plan: Plan) -> bool:
@@ -135,14 +184,21 @@ def rolls_back(plan: Plan) -> bool:
 def _is_well_formed(workflow: Op) -> bool:
     ops = list(operations(workflow["body"]))
     if not workflow.get("async"):
-        parallel = [inner for op in ops for branch in op.get("branches", ()) for inner in operations(branch)]
+        parallel = [
+            inner for op in ops for branch in op.get("branches", ()) for inner in operations(branch)
+        ]
         if any(op["kind"] in ASYNC_KINDS or op.get("host") not in BLOCKING_HOSTS for op in ops):
             return False
-        if any(op["kind"] in ("receive", "ask") or (op["kind"] == "sleep" and "key" not in op) for op in parallel):
+        if any(
+            op["kind"] in ("receive", "ask") or (op["kind"] == "sleep" and "key" not in op)
+            for op in parallel
+        ):
             return False  # a thread of a pool has no previous step by which to identify a wait
     for op in ops:
         branches = [list(operations(branch)) for branch in op.get("branches", ())]
-        if any(can_fail(inner) and "handler" not in inner for branch in branches for inner in branch):
+        if any(
+            can_fail(inner) and "handler" not in inner for branch in branches for inner in branch
+        ):
             return False  # what the other branches do after the error depends on timing
         if sum(any(inner["kind"] == "receive" for inner in branch) for branch in branches) > 1:
             return False  # either branch may get a message
@@ -150,12 +206,19 @@ def _is_well_formed(workflow: Op) -> bool:
             return False
         if op["kind"] in ("race", "pool") and len(op["body"]) < 2:
             return False
-        if op.get("edit") in ("rename", "rekey", "move") and op.get("style") not in _EDITABLE_STYLES[op["edit"]]:
+        if (
+            op.get("edit") in ("rename", "rekey", "move")
+            and op.get("style") not in _EDITABLE_STYLES[op["edit"]]
+        ):
             return False
     return True
 
 
-_EDITABLE_STYLES = {"rename": (None, "named"), "rekey": (None, "decorated"), "move": (None, "named", "decorated")}
+_EDITABLE_STYLES = {
+    "rename": (None, "named"),
+    "rekey": (None, "decorated"),
+    "move": (None, "named", "decorated"),
+}
 
 
 def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
@@ -167,7 +230,11 @@ def _is_unambiguous(workflow: Op, rolls_back: bool) -> bool:
             return False
     segments: list[list[Op]] = [[]]  # the operations between two anchors that no edit touches
     for previous, op in zip([{}, *workflow["body"]], workflow["body"], strict=False):
-        if op["kind"] in ANCHORS and not op.keys() & {"edit", "handler"} and previous.get("edit") != "swap":
+        if (
+            op["kind"] in ANCHORS
+            and not op.keys() & {"edit", "handler"}
+            and previous.get("edit") != "swap"
+        ):
             segments.append([])
         else:
             segments[-1] += operations([op])
@@ -203,4 +270,7 @@ def _may_look_moved(ops: list[Op]) -> bool:
             for inner in operations([op]) if op["edit"] in ("add", "remove") else [op]:
                 if "name" in inner:
                     changes[inner["name"]][inner["id"]] = op["edit"]
-    return any(len(edits) > 1 and set(edits.values()) not in ({"add"}, {"remove"}) for edits in changes.values())
+    return any(
+        len(edits) > 1 and set(edits.values()) not in ({"add"}, {"remove"})
+        for edits in changes.values()
+    )

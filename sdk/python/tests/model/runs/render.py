@@ -40,7 +40,11 @@ class Service:
 
 
 def sources(plan: Plan) -> dict[str, str]:
-    return {f"v{version}/{name}.py": text for version in (0, 1) for name, text in Renderer(plan, version).modules().items()}
+    return {
+        f"v{version}/{name}.py": text
+        for version in (0, 1)
+        for name, text in Renderer(plan, version).modules().items()
+    }
 
 
 def _with_imports(text: str) -> str:
@@ -55,14 +59,25 @@ def _indent(lines: list[str]) -> list[str]:
 class Renderer:
     def __init__(self, plan: Plan, version: int) -> None:
         self.plan, self.version = plan, version
-        self.homes: dict[str, list[str]] = collections.defaultdict(list)  # the definitions in each module
+        self.homes: dict[str, list[str]] = collections.defaultdict(
+            list
+        )  # the definitions in each module
         self.is_async = False  # of the workflow that is being rendered
 
     def modules(self) -> dict[str, str]:
-        fields = ["item: str", *(['currency: str = "EUR"'] if self.version and self.plan.get("field") else [])]
-        app = ["asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())"] if self.plan.get("uvloop") else []
+        fields = [
+            "item: str",
+            *(['currency: str = "EUR"'] if self.version and self.plan.get("field") else []),
+        ]
+        app = (
+            ["asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())"]
+            if self.plan.get("uvloop")
+            else []
+        )
         app.append("\n".join(["@dataclasses.dataclass", "class Order:", *_indent(fields)]))
-        for workflow in programs.workflows_of(self.plan["workflows"]):  # a child that is no longer called may still have runs
+        for workflow in programs.workflows_of(
+            self.plan["workflows"]
+        ):  # a child that is no longer called may still have runs
             app.append(self.workflow(workflow))
             for op in programs.operations(workflow["body"]):
                 if op.get("kept") and op.get("edit") == ("add", "remove")[self.version]:
@@ -102,7 +117,10 @@ class Renderer:
         lines = getattr(self, f"render_{op['kind']}")(op)
         if not programs.can_fail(op):
             return lines
-        handler = [f'at.failed("{op["id"]}", error)', *(self.body(op["handler"]) if "handler" in op else ["raise"])]
+        handler = [
+            f'at.failed("{op["id"]}", error)',
+            *(self.body(op["handler"]) if "handler" in op else ["raise"]),
+        ]
         caught = "durable.RunFailed" if op["kind"] == "child" else "Declined"
         return ["try:", *_indent(lines), f"except {caught} as error:", *_indent(handler)]
 
@@ -117,15 +135,31 @@ class Renderer:
             return
         is_coroutine = self.is_async and bool(style or op.get("host"))
         host = op.get("host") or ("client" if is_coroutine else "call")
-        host = f"await hosts.{host}" if is_coroutine else f"hosts.{host.replace('subprocess', 'call_after_subprocess')}"
-        arguments = ("item" if is_pool else f'"{op["id"]}"') + (", stream=True" if op.get("stream") else "")
-        options = ([f'name="{op.get("old_id", op["id"])}"'] if style == "named" else []) + self.options(op)
-        lines = [f"@durable.step({', '.join(options)})" if options else "@durable.step"] if style else []
-        lines.append(f"{'async ' * is_coroutine}def {op['name']}(at, {'item, key=None' if is_pool else 'order'}):")
+        host = (
+            f"await hosts.{host}"
+            if is_coroutine
+            else f"hosts.{host.replace('subprocess', 'call_after_subprocess')}"
+        )
+        arguments = ("item" if is_pool else f'"{op["id"]}"') + (
+            ", stream=True" if op.get("stream") else ""
+        )
+        options = (
+            [f'name="{op.get("old_id", op["id"])}"'] if style == "named" else []
+        ) + self.options(op)
+        lines = (
+            [f"@durable.step({', '.join(options)})" if options else "@durable.step"]
+            if style
+            else []
+        )
+        lines.append(
+            f"{'async ' * is_coroutine}def {op['name']}(at, {'item, key=None' if is_pool else 'order'}):"
+        )
         self.homes[op["home"]].append("\n".join([*lines, f"    return {host}(at, {arguments})"]))
 
     def options(self, op: Op) -> list[str]:
-        return ["once=True"] * bool(op.get("once")) + ["pause=0.02"] * (op.get("failure") == "transient")
+        return ["once=True"] * bool(op.get("once")) + ["pause=0.02"] * (
+            op.get("failure") == "transient"
+        )
 
     def call(self, op: Op, key: str, argument: str) -> str:
         self.define(op)
@@ -138,7 +172,9 @@ class Renderer:
     def render_step(self, op: Op) -> list[str]:
         has_new_argument = self.version and op.get("edit") == "argument"
         key = op["old_id"] if has_new_argument else op["id"]
-        return self.report(op, self.call(op, f'"{key}"', 'Order("chain")' if has_new_argument else "order"))
+        return self.report(
+            op, self.call(op, f'"{key}"', 'Order("chain")' if has_new_argument else "order")
+        )
 
     def render_sleep(self, op: Op) -> list[str]:
         key = f', key="{programs.key_of(op)}"' if op.get("key") else ""
@@ -149,11 +185,18 @@ class Renderer:
 
     def render_ask(self, op: Op) -> list[str]:
         data = f', data="{op["id"]}"' if self.plan.get("announce") else ""
-        return self.report(op, f'run.ask("{op["id"]}?", timeout=timedelta(hours={op["hours"]}){data})')
+        return self.report(
+            op, f'run.ask("{op["id"]}?", timeout=timedelta(hours={op["hours"]}){data})'
+        )
 
     def render_child(self, op: Op) -> list[str]:
         arguments = f'{op["id"]}, f"{{name}}/{op["id"]}"'
-        return self.report(op, f"({self.wait}run.spawn({arguments})).result()" if op.get("spawn") else f"run.call({arguments})")
+        return self.report(
+            op,
+            f"({self.wait}run.spawn({arguments})).result()"
+            if op.get("spawn")
+            else f"run.call({arguments})",
+        )
 
     def render_connect(self, op: Op) -> list[str]:
         return self.report(op, f'hosts.connect(at, "{op["id"]}")')
@@ -162,12 +205,19 @@ class Renderer:
         return [f'at("{op["id"]}").saw(hosts.map_in_forks())']
 
     def branches(self, bodies: dict[str, list[Op]]) -> list[str]:
-        return [line for name, body in bodies.items() for line in [f"{self.definition} {name}():", *_indent(self.body(body))]]
+        return [
+            line
+            for name, body in bodies.items()
+            for line in [f"{self.definition} {name}():", *_indent(self.body(body))]
+        ]
 
     def render_gather(self, op: Op) -> list[str]:
         bodies = {f"{op['id']}_{number}": branch for number, branch in enumerate(op["branches"])}
         if self.is_async:
-            return [*self.branches(bodies), f"await asyncio.gather({', '.join(f'{name}()' for name in bodies)})"]
+            return [
+                *self.branches(bodies),
+                f"await asyncio.gather({', '.join(f'{name}()' for name in bodies)})",
+            ]
         return [
             *self.branches(bodies),
             "with ThreadPoolExecutor(3) as pool:",
@@ -179,13 +229,19 @@ class Renderer:
         return self.branches(bodies) + self.report(op, f"hosts.first({', '.join(bodies)})")
 
     def branch_of_pool(self, op: Op) -> list[str]:
-        lines = [f"{self.wait}hosts.{'yield_randomly' if self.is_async else 'sleep_randomly'}()"] if op.get("jitter") else []
+        lines = (
+            [f"{self.wait}hosts.{'yield_randomly' if self.is_async else 'sleep_randomly'}()"]
+            if op.get("jitter")
+            else []
+        )
         if not op.get("chained"):
             return [*lines, f"at(item).saw({self.wait}{self.call(op, 'item', 'item')})"]
         function, host = f"{op['id']}_key", "await hosts.client" if self.is_async else "hosts.call"
         definition = f"{self.definition} {function}():\n    return {host}(*hosts.operation.get())"
         self.homes["keys"].append(definition if op.get("keyed") else f"@durable.step\n{definition}")
-        call = f'run.step("{function}", keys.{function})' if op.get("keyed") else f"keys.{function}()"
+        call = (
+            f'run.step("{function}", keys.{function})' if op.get("keyed") else f"keys.{function}()"
+        )
         return [
             *lines,
             'hosts.operation.set((at, f"{item}key"))',
@@ -205,7 +261,11 @@ class Renderer:
         lines = [f"{name}_slots = asyncio.Semaphore({op['width']})", f"async def {name}(item):"]
         lines += _indent([f"async with {name}_slots:", *_indent(branch)])
         if op.get("as_completed"):
-            return [*lines, f"for done in asyncio.as_completed(hosts.coroutines({name}, {items})):", "    await done"]
+            return [
+                *lines,
+                f"for done in asyncio.as_completed(hosts.coroutines({name}, {items})):",
+                "    await done",
+            ]
         if op.get("group"):
             return [
                 *lines,

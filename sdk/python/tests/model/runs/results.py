@@ -19,11 +19,22 @@ STREAM_TIMEOUT = 120  # seconds
 
 
 def check_result(session: Session, run: Run) -> None:
-    result, expected = durable.result(run.id, timeout=60, hawser=session.hawser), run.executions[-1].seen
-    wrong = {name: value for name, value in result["outcomes"].items() if run.records[name].outcomes != [value]}
-    losers = {member["id"] for op in run.ops().values() if op["kind"] == "race" for member in op["body"]}
+    result, expected = (
+        durable.result(run.id, timeout=60, hawser=session.hawser),
+        run.executions[-1].seen,
+    )
+    wrong = {
+        name: value
+        for name, value in result["outcomes"].items()
+        if run.records[name].outcomes != [value]
+    }
+    losers = {
+        member["id"] for op in run.ops().values() if op["kind"] == "race" for member in op["body"]
+    }
     if wrong or result["run"] != run.name or expected - losers - result["outcomes"].keys():
-        raise run.violation(Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}")
+        raise run.violation(
+            Invariant.STATE, "result", f"its result is {result}, but it has seen {sorted(expected)}"
+        )
 
 
 def read_stream(session: Session, run: Run) -> tuple[dict[str, list[Any]], bool]:
@@ -47,14 +58,27 @@ def check_announcements(session: Session, run: Run) -> None:
     """Check that a reader has each question once, followed by the answer that the program got, and no open question."""
     steps, is_whole = read_stream(session, run)
     shown = collections.defaultdict(list)
-    for value in (value for values in steps.values() for value in values if isinstance(value, dict)):
-        shown[value["question"].removesuffix("?")].append((value["type"], value.get("data", value.get("answer"))))
-    asked = {name for name, op in run.ops().items() if op["kind"] == "ask" and run.records[name].outcomes}
+    for value in (
+        value for values in steps.values() for value in values if isinstance(value, dict)
+    ):
+        shown[value["question"].removesuffix("?")].append(
+            (value["type"], value.get("data", value.get("answer")))
+        )
+    asked = {
+        name for name, op in run.ops().items() if op["kind"] == "ask" and run.records[name].outcomes
+    }
     for name in sorted(asked | shown.keys()):
         record = run.records[name]
-        expected = [("question", name), ("answer", next(iter(record.outcomes or record.answers), None))]
+        expected = [
+            ("question", name),
+            ("answer", next(iter(record.outcomes or record.answers), None)),
+        ]
         if shown[name] not in ([expected] if is_whole else [expected, expected[1:], []]):
-            raise run.violation(Invariant.STREAMS, "announcement", f"a reader has {shown[name]} instead of {expected}")
+            raise run.violation(
+                Invariant.STREAMS,
+                "announcement",
+                f"a reader has {shown[name]} instead of {expected}",
+            )
         if shown[name]:
             session.stage.count("announcements")
 
@@ -63,18 +87,32 @@ def check_stream(session: Session, run: Run) -> None:
     """Check that after the resets a reader has exactly the text of each step's recorded call, and never a part of it."""
     if session.announces:
         check_announcements(session, run)
-    calls = [(name, call) for name, op in run.ops().items() if op.get("stream") for call in run.records[name].calls]
+    calls = [
+        (name, call)
+        for name, op in run.ops().items()
+        if op.get("stream")
+        for call in run.records[name].calls
+    ]
     recorded = {name: call for name, call in calls if run.records[name].outcomes == [call.receipt]}
-    is_recent = all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
+    is_recent = (
+        all(call.time == session.reference.now for _, call in calls) and "restore" not in run.events
+    )
     if not recorded or not is_recent:  # streams expire, and an archive has none
         return
     steps, _ = read_stream(session, run)
     for name, call in recorded.items():
         shown = [
-            value for values in steps.values() for value in values if isinstance(value, str) and re.match(rf"{name}[ #]", value)
+            value
+            for values in steps.values()
+            for value in values
+            if isinstance(value, str) and re.match(rf"{name}[ #]", value)
         ]
         expected, op = [f"{name} begins", call.receipt], run.ops()[name]
-        is_late = op.get("once") and call.is_interrupted  # a former owner records such an outcome, and resets its chunks
+        is_late = (
+            op.get("once") and call.is_interrupted
+        )  # a former owner records such an outcome, and resets its chunks
         if shown != expected and (shown or not is_late):
-            raise run.violation(Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}")
+            raise run.violation(
+                Invariant.STREAMS, "text", f"a reader has {shown} for {call.receipt}"
+            )
     session.stage.count("streams")

@@ -24,7 +24,11 @@ QUIET, MAX_QUIET_WAITS = 0.02, 200  # seconds without a report after which the s
 
 
 def exited(worker: Process) -> Violation:
-    return Violation(Invariant.PROGRESS, "worker-exited", f"a worker exited with {worker.code}: {worker.output()[-2000:]}")
+    return Violation(
+        Invariant.PROGRESS,
+        "worker-exited",
+        f"a worker exited with {worker.code}: {worker.output()[-2000:]}",
+    )
 
 
 def pick(event: Event, items: Sequence[T]) -> list[T]:
@@ -55,10 +59,18 @@ class Session:
     def runs(self) -> list[Run]:
         """Return the runs that have an id and are not cancelled."""
         with self.stage.lock:
-            return [run for _, run in sorted(self.reference.runs.items()) if run.id and not run.is_cancelled]
+            return [
+                run
+                for _, run in sorted(self.reference.runs.items())
+                if run.id and not run.is_cancelled
+            ]
 
     def in_state(self, *states: str) -> list[Run]:
-        return [run for run in self.runs() if run.name in self.statuses and self.statuses[run.name].state in states]
+        return [
+            run
+            for run in self.runs()
+            if run.name in self.statuses and self.statuses[run.name].state in states
+        ]
 
     def settle(self) -> None:
         self.stage.until(self.unsettled, extra=self.extra)
@@ -70,32 +82,64 @@ class Session:
             if not worker.is_alive:
                 raise exited(worker)
         with self.stage.lock:
-            for _ in range(MAX_QUIET_WAITS):  # reading the statuses costs CPU time, so let the reports end first
+            for _ in range(
+                MAX_QUIET_WAITS
+            ):  # reading the statuses costs CPU time, so let the reports end first
                 if not self.stage.lock.wait(QUIET):
                     break
-            changes, ids = self.reference.changes, {name: run.id for name, run in self.reference.runs.items() if run.id}
-        done = {name: status for name, status in self.statuses.items() if status.state == "done" and not status.owner}
-        self.statuses = {name: done.get(name) or durable.status(run_id, hawser=self.hawser) for name, run_id in ids.items()}
+            changes, ids = (
+                self.reference.changes,
+                {name: run.id for name, run in self.reference.runs.items() if run.id},
+            )
+        done = {
+            name: status
+            for name, status in self.statuses.items()
+            if status.state == "done" and not status.owner
+        }
+        self.statuses = {
+            name: done.get(name) or durable.status(run_id, hawser=self.hawser)
+            for name, run_id in ids.items()
+        }
         with self.stage.lock:
             if changes != self.reference.changes:
                 return Violation(Invariant.PROGRESS, "restless", "the runs never come to rest")
-            found = [self.observer.compare(run, self.statuses.get(name)) for name, run in self.reference.runs.items()]
-        return next(filter(None, reversed(found)), None)  # a child comes after its parent, and is the likelier cause
+            found = [
+                self.observer.compare(run, self.statuses.get(name))
+                for name, run in self.reference.runs.items()
+            ]
+        return next(
+            filter(None, reversed(found)), None
+        )  # a child comes after its parent, and is the likelier cause
 
     def held(self) -> list[tuple[Run, str, Call]]:
         with self.stage.lock:
             records = [
-                (run, op, record) for _, run in sorted(self.reference.runs.items()) for op, record in sorted(run.records.items())
+                (run, op, record)
+                for _, run in sorted(self.reference.runs.items())
+                for op, record in sorted(run.records.items())
             ]
-            return [(run, op, call) for run, op, record in records for call in record.calls if call.is_held and not call.is_dead]
+            return [
+                (run, op, call)
+                for run, op, record in records
+                for call in record.calls
+                if call.is_held and not call.is_dead
+            ]
 
     def release_calls(self, held: list[tuple[Run, str, Call]], is_draining: bool = False) -> None:
         with self.stage.lock:
             for run, op, call in held:
                 record = run.records[op]
-                call.is_held, call.failure = False, None if record.has_failed else run.ops()[op].get("failure")
+                call.is_held, call.failure = (
+                    False,
+                    None if record.has_failed else run.ops()[op].get("failure"),
+                )
                 record.has_failed |= bool(call.failure)
-                call.is_interrupted |= bool(is_draining and call.failure)  # an error during a shutdown is not the step's outcome
+                call.is_interrupted |= bool(
+                    is_draining and call.failure
+                )  # an error during a shutdown is not the step's outcome
                 self.extra += hosts.MAX_BLOCK * (run.ops()[op].get("host") in hosts.BLOCKERS)
-                self.note("release", call.receipt + (f" with a {call.failure} error" if call.failure else ""))
+                self.note(
+                    "release",
+                    call.receipt + (f" with a {call.failure} error" if call.failure else ""),
+                )
             self.stage.lock.notify_all()

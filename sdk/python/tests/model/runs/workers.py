@@ -27,12 +27,27 @@ class Workers:
 
     def start(self) -> None:
         ttl = SHORT_TTL if self.session.reference.has_short_claims else LONG_TTL
-        command = ["-m", "hawserdb.durable", "work", "app", "--ttl", ttl, "--threads", self.session.observer.threads]
+        command = [
+            "-m",
+            "hawserdb.durable",
+            "work",
+            "app",
+            "--ttl",
+            ttl,
+            "--threads",
+            self.session.observer.threads,
+        ]
         name, env = f"worker{len(self.stage.processes)}", {"VERSION": str(self.version)}
-        self.session.workers.append(self.stage.python(name, *command, cwd=f"v{self.version}", env=env))
+        self.session.workers.append(
+            self.stage.python(name, *command, cwd=f"v{self.version}", env=env)
+        )
 
     def runs_in(self, worker: Process) -> list[Run]:
-        return [run for run in self.session.runs() if run.executions and run.executions[-1].pid == worker.pid]
+        return [
+            run
+            for run in self.session.runs()
+            if run.executions and run.executions[-1].pid == worker.pid
+        ]
 
     def stop(self, worker: Process, how: str) -> None:
         self.session.note(how, worker.log.stem, self.runs_in(worker))
@@ -57,16 +72,34 @@ class Workers:
 
         def running() -> Violation | None:
             if "SIGTERM" in worker.output():
-                self.session.release_calls([each for each in self.session.held() if each[2].pid == worker.pid], is_draining=True)
-            return Violation(Invariant.PROGRESS, "no-exit", "a worker does not exit after SIGTERM") if worker.is_alive else None
+                self.session.release_calls(
+                    [each for each in self.session.held() if each[2].pid == worker.pid],
+                    is_draining=True,
+                )
+            return (
+                Violation(Invariant.PROGRESS, "no-exit", "a worker does not exit after SIGTERM")
+                if worker.is_alive
+                else None
+            )
 
-        with self.stage.lock:  # an error that the worker has not recorded yet may count as caused by the shutdown
-            for record in [record for run in self.session.reference.runs.values() for record in run.records.values()]:
+        with (
+            self.stage.lock
+        ):  # an error that the worker has not recorded yet may count as caused by the shutdown
+            for record in [
+                record
+                for run in self.session.reference.runs.values()
+                for record in run.records.values()
+            ]:
                 for call in record.calls:
-                    call.is_interrupted |= call.pid == worker.pid and bool(call.failure) and not record.outcomes
+                    call.is_interrupted |= (
+                        call.pid == worker.pid and bool(call.failure) and not record.outcomes
+                    )
         worker.terminate()
         self.stage.until(running, extra=self.session.extra + 3 * hosts.MAX_BLOCK)
-        if worker.code not in (0, -signal.SIGTERM):  # a worker that is still starting has no handler
+        if worker.code not in (
+            0,
+            -signal.SIGTERM,
+        ):  # a worker that is still starting has no handler
             raise exited(worker)
 
     def replace(self, event: Event) -> None:

@@ -45,10 +45,15 @@ class Operator:
 
     def __init__(self, plan: Plan, stage: Stage) -> None:
         self.stage, self.versions, self.current = stage, versions(plan), 0
-        self.series = [Series(**{key: value for key, value in one.items() if key != "schedule"}) for one in plan["series"]]
+        self.series = [
+            Series(**{key: value for key, value in one.items() if key != "schedule"})
+            for one in plan["series"]
+        ]
         self.now = int(BEGINNINGS[zone_of(plan)].timestamp()) // 3600
         self.workers: list[Process] = []
-        self.saved: tuple[pathlib.Path, int, list[Series]] | None = None  # a backup, its hour, and the reference at that hour
+        self.saved: tuple[pathlib.Path, int, list[Series]] | None = (
+            None  # a backup, its hour, and the reference at that hour
+        )
         self._move_clock()
 
     # Time.
@@ -93,7 +98,9 @@ class Operator:
         return process
 
     def _stop(self, workers: list[Process], *, kill: bool) -> None:
-        self._note(f"{'SIGKILL' if kill else 'SIGTERM'} to {len(workers)} of {len(self.workers)} workers")
+        self._note(
+            f"{'SIGKILL' if kill else 'SIGTERM'} to {len(workers)} of {len(self.workers)} workers"
+        )
         for process in workers:
             (process.kill if kill else process.terminate)()
         late = Violation(Invariant.PROGRESS, "worker-stop", "a worker ignores SIGTERM")
@@ -106,7 +113,11 @@ class Operator:
     def restart(self, event: Event) -> None:
         """Replace the workers by one of the current version. A deploy that removes a series does not roll."""
         old = self.workers.copy()
-        removed = [series for series in self.series if series.schedule and series.name not in self.versions[self.current]]
+        removed = [
+            series
+            for series in self.series
+            if series.schedule and series.name not in self.versions[self.current]
+        ]
         if event.get("rolling") and not removed:
             self.start_worker()
             self._stop(old, kill=event.get("kill", False))
@@ -121,12 +132,19 @@ class Operator:
         """Start a worker. If it lacks a series, first wait until the cluster has noticed that the series' workers are gone."""
         for series in self.series:
             if series.schedule and series.name not in self.versions[self.current]:
-                late = Violation(Invariant.PROGRESS, "lock", f"a stopped worker still announces {series.name}")
-                self.stage.until(lambda name=series.name, late=late: late if self._locks(name) else None, LOCK_TTL)
+                late = Violation(
+                    Invariant.PROGRESS, "lock", f"a stopped worker still announces {series.name}"
+                )
+                self.stage.until(
+                    lambda name=series.name, late=late: late if self._locks(name) else None,
+                    LOCK_TTL,
+                )
         self.start_worker()
 
     def _locks(self, name: str) -> list[object]:
-        return self.stage.hawser.call("GET", "locks", query={"prefix": f"runs/series/{name}"}).json()["holdings"]
+        return self.stage.hawser.call(
+            "GET", "locks", query={"prefix": f"runs/series/{name}"}
+        ).json()["holdings"]
 
     def deploy(self, event: Event) -> None:
         self.current += 1
@@ -197,8 +215,18 @@ class Operator:
     def _await_conflicts(self, expected: set[str]) -> None:
         def pending() -> Violation | None:
             env = {**os.environ, "HAWSER_ENDPOINTS": self.stage.node.endpoint}
-            done = subprocess.run([dev.binary(), "doctor", "-o", "json"], env=env, capture_output=True, timeout=120, check=False)
-            found = {one["about"] for one in json.loads(done.stdout)["findings"] if one["name"] == "series-conflict"}
+            done = subprocess.run(
+                [dev.binary(), "doctor", "-o", "json"],
+                env=env,
+                capture_output=True,
+                timeout=120,
+                check=False,
+            )
+            found = {
+                one["about"]
+                for one in json.loads(done.stdout)["findings"]
+                if one["name"] == "series-conflict"
+            }
             if found == expected and (done.returncode or not expected):
                 return None
             text = f"the doctor exits with {done.returncode}, and reports conflicts of {sorted(found)}, not of {sorted(expected)}"
@@ -220,20 +248,42 @@ class Operator:
         for agent in self.stage.hawser.agents("runs/.series"):
             wake = int(agent.version.labels.get("hawser.wake", 0)) if agent.version else 0
             if agent.owner or 0 < wake <= self.now * 3_600_000:
-                return Violation(Invariant.PROGRESS, "timer", f"the timer {agent.name} is still due")
-        handled = {series.name: self._last_handled(series) for series in self.series}  # before the runs, which precede it
+                return Violation(
+                    Invariant.PROGRESS, "timer", f"the timer {agent.name} is still due"
+                )
+        handled = {
+            series.name: self._last_handled(series) for series in self.series
+        }  # before the runs, which precede it
         found = self._runs()
-        expected = {_run_id(series, period): (series, period, run) for series in self.series for period, run in series.runs.items()}
+        expected = {
+            _run_id(series, period): (series, period, run)
+            for series in self.series
+            for period, run in series.runs.items()
+        }
         if unowed := sorted(found.keys() - expected.keys()):
-            raise Violation(Invariant.ONCE, "unowed-period", f"{', '.join(unowed)} must not have been started")
+            raise Violation(
+                Invariant.ONCE, "unowed-period", f"{', '.join(unowed)} must not have been started"
+            )
         for run_id, (series, period, run) in expected.items():
             if run_id not in found and handled[series.name] >= time_of(period):
-                raise Violation(Invariant.PROGRESS, "lost-period", f"the series has passed {run_id} without a run")
+                raise Violation(
+                    Invariant.PROGRESS,
+                    "lost-period",
+                    f"the series has passed {run_id} without a run",
+                )
             if found.get(run_id) != run.state:
-                return Violation(Invariant.PROGRESS, "period", f"{run_id} is {found.get(run_id, 'missing')}, not {run.state}")
+                return Violation(
+                    Invariant.PROGRESS,
+                    "period",
+                    f"{run_id} is {found.get(run_id, 'missing')}, not {run.state}",
+                )
         for series in self.series:
             if series.last and handled[series.name] < time_of(series.last[0]):
-                return Violation(Invariant.PROGRESS, "period", f"{series.name} has not handled {time_of(series.last[0])}")
+                return Violation(
+                    Invariant.PROGRESS,
+                    "period",
+                    f"{series.name} has not handled {time_of(series.last[0])}",
+                )
         return None
 
     def _last_handled(self, series: Series) -> datetime.datetime:
@@ -245,5 +295,7 @@ class Operator:
         found = {}
         for agent in self.stage.hawser.agents("runs"):
             if agent.version and "run" in agent.version.labels:
-                found[agent.name.removeprefix("runs/")] = "open" if agent.owner else agent.version.labels["run"]
+                found[agent.name.removeprefix("runs/")] = (
+                    "open" if agent.owner else agent.version.labels["run"]
+                )
         return found

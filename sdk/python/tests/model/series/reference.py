@@ -31,7 +31,9 @@ def has_period(schedule: Schedule, hour: int) -> bool:
         return (time_of(hour) - schedule.since) // HOUR % schedule.every == 0
     if schedule.every:  # whole days keep their local time
         return (reading - schedule.since.replace(tzinfo=None)) // HOUR % schedule.every == 0
-    return _matches(schedule.hours, reading.hour) and _matches(schedule.weekdays, reading.isoweekday() % 7)
+    return _matches(schedule.hours, reading.hour) and _matches(
+        schedule.weekdays, reading.isoweekday() % 7
+    )
 
 
 def _matches(cron_field: str, value: int) -> bool:
@@ -67,7 +69,9 @@ class Series:
     skip_if_running: bool = False
     asks: int = 0  # the runs of this many in seven hours ask a person
     schedule: Schedule | None = None  # of the last worker that has started
-    owed: list[int] = field(default_factory=list)  # the periods that have begun since the last one that was handled
+    owed: list[int] = field(
+        default_factory=list
+    )  # the periods that have begun since the last one that was handled
     last: tuple[int, int] | None = None  # the last period that was run or skipped, and its length
     runs: dict[int, Run] = field(default_factory=dict)  # by their periods, in order
 
@@ -89,7 +93,9 @@ class Series:
         if schedule is None:
             return situations
         for period in [period for period in self.owed if has_period(schedule, period)]:
-            if self._is_too_soon(schedule, period) or not (self.catch_up or period == _newest(schedule, now)):
+            if self._is_too_soon(schedule, period) or not (
+                self.catch_up or period == _newest(schedule, now)
+            ):
                 continue
             previous = self.runs[max(self.runs)] if self.runs else None
             if not (self.skip_if_running and previous and previous.state == "waiting"):

@@ -50,7 +50,9 @@ class Attempt:
     era: int  # the number of restores before the attempt
     at: str = "begin"  # the kind of the last report
     is_open: bool = True
-    is_overtaken: bool = False  # another attempt of the agent began while this attempt could still act
+    is_overtaken: bool = (
+        False  # another attempt of the agent began while this attempt could still act
+    )
     asks: str = ""  # the agent whose answer the attempt waits for
     answers: dict[str, int] = field(default_factory=dict)  # by the id of the question
 
@@ -66,18 +68,26 @@ class Attempts:
         self._stage = stage
         self.workers: dict[str, Worker] = {}
         self.all: dict[int, Attempt] = {}
-        self.gates: set[tuple[str, str]] = set()  # the kind of a report, and an agent or "" for all agents
+        self.gates: set[tuple[str, str]] = (
+            set()
+        )  # the kind of a report, and an agent or "" for all agents
         self.askers = collections.defaultdict[str, list[Attempt]](list)  # by the id of the question
-        self.results: dict[str, tuple[int, int]] = {}  # an effect's recorded result, and the last attempt that had begun by then
+        self.results: dict[
+            str, tuple[int, int]
+        ] = {}  # an effect's recorded result, and the last attempt that had begun by then
         self.now = self.since = 0.0
         self.era = 0
-        self._calls: dict[int, str] = {}  # the id of the effect for each result that the world has issued
+        self._calls: dict[
+            int, str
+        ] = {}  # the id of the effect for each result that the world has issued
         self._failed: set[str] = set()
         self._receipts = itertools.count(1)
 
     def open(self) -> list[Attempt]:
         """Return the attempts that have not ended, in workers that can continue them."""
-        return [attempt for attempt in self.all.values() if attempt.is_open and attempt.worker.is_active]
+        return [
+            attempt for attempt in self.all.values() if attempt.is_open and attempt.worker.is_active
+        ]
 
     def is_held(self, attempt: Attempt) -> bool:
         return bool({(attempt.at, ""), (attempt.at, attempt.agent)} & self.gates)
@@ -106,7 +116,9 @@ class Attempts:
             response = operation not in self._failed
             self._failed.add(operation)
         if kind in ("ask", "effect", "error"):
-            self._stage.note(f"  attempt {attempt.receipt}: {kind} {value or response or ''}".rstrip())
+            self._stage.note(
+                f"  attempt {attempt.receipt}: {kind} {value or response or ''}".rstrip()
+            )
             self._stage.count(kind)
         if self.is_held(attempt):
             self._stage.note(f"  attempt {attempt.receipt}: held at {kind}")
@@ -121,9 +133,20 @@ class Attempts:
                 other.is_overtaken = True
                 self._stage.count("overlapping attempts")
         receipt = len(self.all) + 1
-        attempt = Attempt(receipt, worker, call["agent"], call["cause"], call["step"], int(self.now), self.since, self.era)
+        attempt = Attempt(
+            receipt,
+            worker,
+            call["agent"],
+            call["cause"],
+            call["step"],
+            int(self.now),
+            self.since,
+            self.era,
+        )
         self.all[receipt] = attempt
-        self._stage.note(f"  attempt {receipt}: {worker.name} runs {attempt.step} of {attempt.agent} for {attempt.cause}")
+        self._stage.note(
+            f"  attempt {receipt}: {worker.name} runs {attempt.step} of {attempt.agent} for {attempt.cause}"
+        )
         return attempt
 
     def _call_effect(self, attempt: Attempt, effect: str) -> int:

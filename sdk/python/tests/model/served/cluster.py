@@ -29,7 +29,11 @@ class Reader:
 
     def shown(self) -> list[str]:
         """Return the text. A chunk without a commit ends with a question mark."""
-        return [chunk + "?" * (step not in self.committed) for step, chunks in self.chunks.items() for chunk in chunks]
+        return [
+            chunk + "?" * (step not in self.committed)
+            for step, chunks in self.chunks.items()
+            for chunk in chunks
+        ]
 
 
 class Cluster:
@@ -47,7 +51,9 @@ class Cluster:
     def queue(self) -> collections.Counter[str]:
         """Return the numbers of agents that are ``due``, ``running`` and ``sleeping``."""
         queues = self._hawser.call("GET", "queues", query={"prefix": PREFIX}).json()["queues"]
-        return collections.Counter({key: sum(queue[key] for queue in queues) for key in ("due", "running", "sleeping")})
+        return collections.Counter(
+            {key: sum(queue[key] for queue in queues) for key in ("due", "running", "sleeping")}
+        )
 
     def heads(self) -> dict[str, int]:
         """Return the number of each agent's newest version, at one revision."""
@@ -58,17 +64,30 @@ class Cluster:
         found = []
         for name, head in heads.items():
             if head > known.get(name, 0):
-                listed = self._hawser.call("GET", f"versions/{PREFIX}/{name}", query={"limit": 1000}).json()["versions"]
-                found += [version for version in listed if known.get(name, 0) < version["version"] <= head]
-        return [self._load(version) for version in sorted(found, key=lambda version: (version["revision"], version["version"]))]
+                listed = self._hawser.call(
+                    "GET", f"versions/{PREFIX}/{name}", query={"limit": 1000}
+                ).json()["versions"]
+                found += [
+                    version for version in listed if known.get(name, 0) < version["version"] <= head
+                ]
+        return [
+            self._load(version)
+            for version in sorted(
+                found, key=lambda version: (version["revision"], version["version"])
+            )
+        ]
 
     def _load(self, version: dict[str, Any]) -> Saved:
-        data, labels = self._hawser.agent(version["agent"]).load(version=version["version"], as_=bytes), version["labels"]
+        data, labels = (
+            self._hawser.agent(version["agent"]).load(version=version["version"], as_=bytes),
+            version["labels"],
+        )
         seconds, _, fraction = version["created_at"].rstrip("Z").partition(".")
         return Saved(
             agent=version["agent"].rpartition("/")[2],
             number=version["version"],
-            time=datetime.datetime.fromisoformat(f"{seconds}+00:00").timestamp() + float(f"0.{fraction}0"),
+            time=datetime.datetime.fromisoformat(f"{seconds}+00:00").timestamp()
+            + float(f"0.{fraction}0"),
             writer=version["instance"],
             schema=version["schema"],
             wake=float(labels["hawser.wake"]) / 1000 if "hawser.wake" in labels else None,
@@ -84,13 +103,17 @@ class Cluster:
         except NotFound:
             return []
         return [
-            json.loads(each["payload"])["id"] for each in messages if not {"hawser.answers", "hawser.answer-to"} & {*each["labels"]}
+            json.loads(each["payload"])["id"]
+            for each in messages
+            if not {"hawser.answers", "hawser.answer-to"} & {*each["labels"]}
         ]
 
     def read(self, name: str, reader: Reader) -> None:
         """Apply the new events of an existing agent's stream to a reader."""
         while True:
-            page = self._hawser.call("GET", f"streams/{PREFIX}/{name}", query={"offset": reader.offset})
+            page = self._hawser.call(
+                "GET", f"streams/{PREFIX}/{name}", query={"offset": reader.offset}
+            )
             reader.offset = page.headers["Stream-Next-Offset"]
             for event in page.json():
                 if event["type"] == "chunk":

@@ -36,13 +36,18 @@ class _Generator:
         self.rng = rng
         self.language = self.pick(LANGUAGES)
         self.features = {name for name, share in FEATURES.items() if rng.random() < share}
-        self.agents = list("abcd"[: rng.randint(2, 4) if "ask" in self.features else rng.choice((1, 1, 2, 3))])
+        self.agents = list(
+            "abcd"[: rng.randint(2, 4) if "ask" in self.features else rng.choice((1, 1, 2, 3))]
+        )
         self.steps = [f"s{number}" for number in range(rng.randint(1, 3))]
         if self.language == "go":
             first = rng.choice((0, 0, 0, 1, 1, 2, 3, 4))
             self.fields, self.go_edits = program.go_states()[first], program.GO_EDITS[first:]
         else:
-            self.fields = [Field.of(self.field(f"f{n}", "enum" if n == 0 else rng.choice(TYPES))) for n in range(rng.randint(1, 3))]
+            self.fields = [
+                Field.of(self.field(f"f{n}", "enum" if n == 0 else rng.choice(TYPES)))
+                for n in range(rng.randint(1, 3))
+            ]
         self.ids = [field.id for field in self.fields]  # also of the fields that deploys add
 
     def pick(self, weights: dict[str, int]) -> str:
@@ -61,22 +66,35 @@ class _Generator:
     def plan(self) -> Plan:
         rng, has_timers = self.rng, "timers" in self.features
         fields = [
-            {"name": f.name, "type": f.type} | ({"in": f.record} if f.record else {}) | ({"size": f.size} if f.size > 2 else {})
+            {"name": f.name, "type": f.type}
+            | ({"in": f.record} if f.record else {})
+            | ({"size": f.size} if f.size > 2 else {})
             for f in self.fields
         ]
         events = [{"kind": "start"} for _ in range(rng.choice((0, 1, 1, 1, 1, 2)))] + [self.send()]
         for _ in range(rng.randint(2, 3)):
             events += self.episode(2)
-        events = [event | self.maybe(0.4 * ("hurry" in self.features), "hurry") for event in events[:MAX_EVENTS]]
+        events = [
+            event | self.maybe(0.4 * ("hurry" in self.features), "hurry")
+            for event in events[:MAX_EVENTS]
+        ]
         return {
             "language": self.language,
             **self.maybe(0.3 * (self.language == "python"), "async"),
             **self.maybe(0.3, "schema"),
-            **self.maybe(0.8 if "ask" in self.features else 0.3, "slots", rng.choice((1, 1, 2, 2, 3))),
+            **self.maybe(
+                0.8 if "ask" in self.features else 0.3, "slots", rng.choice((1, 1, 2, 2, 3))
+            ),
             "fields": fields,
-            "steps": [{"name": name, "ops": self.ops(name)} for name in [WOKE] * has_timers + self.steps],
+            "steps": [
+                {"name": name, "ops": self.ops(name)} for name in [WOKE] * has_timers + self.steps
+            ],
             "agents": [
-                {"name": name, **self.maybe(0.2, "saved"), **self.maybe(0.4 * has_timers, "wake", rng.choice(SLEEPS))}
+                {
+                    "name": name,
+                    **self.maybe(0.2, "saved"),
+                    **self.maybe(0.4 * has_timers, "wake", rng.choice(SLEEPS)),
+                }
                 for name in self.agents
             ],
             "events": events,
@@ -86,31 +104,62 @@ class _Generator:
         rng = self.rng
         later = [name for name in self.steps if step == WOKE or name > step] or [program.IDLE]
         choices = [
-            ("timers", 0.7, {"kind": "sleep", "minutes": rng.choice(SLEEPS), **self.maybe(0.4, "absolute")}),
+            (
+                "timers",
+                0.7,
+                {"kind": "sleep", "minutes": rng.choice(SLEEPS), **self.maybe(0.4, "absolute")},
+            ),
             ("timers", 0.12, {"kind": "clear"}),
-            ("send", 0.6, {"kind": "send", "to": rng.choice(self.agents), "step": rng.choice(later)}),
-            ("send", 0.2, {"kind": "send", "to": rng.choice(self.agents), "step": rng.choice(later)}),
-            ("ask", 0.7, {"kind": "ask", "to": rng.choice([*self.agents[1:], self.agents[-1]]), "step": rng.choice(later)}),
+            (
+                "send",
+                0.6,
+                {"kind": "send", "to": rng.choice(self.agents), "step": rng.choice(later)},
+            ),
+            (
+                "send",
+                0.2,
+                {"kind": "send", "to": rng.choice(self.agents), "step": rng.choice(later)},
+            ),
+            (
+                "ask",
+                0.7,
+                {
+                    "kind": "ask",
+                    "to": rng.choice([*self.agents[1:], self.agents[-1]]),
+                    "step": rng.choice(later),
+                },
+            ),
             ("effect", 0.8, {"kind": "effect"}),
             ("stream", 0.8, {"kind": "stream"}),
             ("stream", 0.4, {"kind": "stream"}),
             ("fail", 0.6, {"kind": "fail"}),
             ("finish", 0.4, {"kind": "finish", "agents": self.some(self.agents, 0.3)}),
         ]
-        ops = [op for feature, share, op in choices if feature in self.features and rng.random() < share]
+        ops = [
+            op
+            for feature, share, op in choices
+            if feature in self.features and rng.random() < share
+        ]
         ops.append({"kind": "set", "fields": self.some(self.ids, 0.8)})
         rng.shuffle(ops)
         return ops
 
     def send(self) -> Op:
-        return {"kind": "send", "to": self.some(self.agents, 0.7), "step": self.rng.choice(self.steps)}
+        return {
+            "kind": "send",
+            "to": self.some(self.agents, 0.7),
+            "step": self.rng.choice(self.steps),
+        }
 
     def traffic(self) -> list[Op]:
         """Return messages and advances of the clock, in any order."""
         if "timers" not in self.features:
             return [self.send()]
         advance = {"kind": "advance", "minutes": self.rng.choice(ADVANCES)}
-        return [self.send() if kind == "s" else advance for kind in self.rng.choice(("s", "a", "sa", "sa", "as", "sas", "sa"))]
+        return [
+            self.send() if kind == "s" else advance
+            for kind in self.rng.choice(("s", "a", "sa", "sa", "as", "sas", "sa"))
+        ]
 
     def episode(self, depth: int) -> list[Op]:
         """Return events that begin a situation, continue within it, and end it."""
@@ -123,15 +172,33 @@ class _Generator:
             return self.outage(depth)
         if kind == "deploy":
             begin = {"kind": "deploy", "edits": self.edits(), **self.maybe(0.3, "keep")}
-            end = [{"kind": "rollback", **self.maybe(0.2, "keep")}, self.send()] * (rng.random() < 0.8)
-            return [begin, self.send(), *(self.episode(depth - 1) if rng.random() < 0.3 else ()), *end]
+            end = [{"kind": "rollback", **self.maybe(0.2, "keep")}, self.send()] * (
+                rng.random() < 0.8
+            )
+            return [
+                begin,
+                self.send(),
+                *(self.episode(depth - 1) if rng.random() < 0.3 else ()),
+                *end,
+            ]
         if kind == "hold":
-            points = ["begin", "end", "end"] + ["effect"] * ("effect" in self.features) + ["answer"] * ("ask" in self.features)
-            begin = {"kind": "hold", "at": rng.choice(points), **self.maybe(0.3, "agent", rng.choice(self.agents))}
+            points = (
+                ["begin", "end", "end"]
+                + ["effect"] * ("effect" in self.features)
+                + ["answer"] * ("ask" in self.features)
+            )
+            begin = {
+                "kind": "hold",
+                "at": rng.choice(points),
+                **self.maybe(0.3, "agent", rng.choice(self.agents)),
+            }
             fault = self.outage(1) if rng.random() < 0.5 else self.episode(depth - 1)
             return [begin, self.send(), *fault, {"kind": "release"}]
         if kind == "node":
-            return [*self.traffic(), {"kind": rng.choice(("kill_node", "pause_node")), **self.maybe(0.5, "release")}]
+            return [
+                *self.traffic(),
+                {"kind": rng.choice(("kill_node", "pause_node")), **self.maybe(0.5, "release")},
+            ]
         end = {"kind": "restore", **self.maybe(0.5, "keep"), **self.maybe(0.3, "keep_sender")}
         inner = self.episode(depth - 1)
         inner.insert(rng.choice((0, rng.randint(0, len(inner)))), {"kind": "backup"})
@@ -140,7 +207,9 @@ class _Generator:
     def outage(self, depth: int) -> list[Op]:
         kind = self.pick({"stop": 2, "kill": 2, "pause": 1})
         begin = {"kind": kind, **self.maybe(0.2, "worker", self.rng.randrange(2))}
-        end = [{"kind": "start"}] * (kind != "pause" or self.rng.random() < 0.5) + [{"kind": "resume"}] * (kind == "pause")
+        end = [{"kind": "start"}] * (kind != "pause" or self.rng.random() < 0.5) + [
+            {"kind": "resume"}
+        ] * (kind == "pause")
         return [begin, *self.episode(depth - 1), *end]
 
     def edits(self) -> list[Op]:
@@ -161,4 +230,6 @@ class _Generator:
             return {"kind": "add", **self.field(f"f{len(self.ids)}", self.rng.choice(TYPES))}
         if kind == "reorder":
             return {"kind": kind}
-        return {"kind": kind, "field": self.rng.choice(fields).id} | ({"to": self.rng.choice(RECORDS)} if kind == "move" else {})
+        return {"kind": kind, "field": self.rng.choice(fields).id} | (
+            {"to": self.rng.choice(RECORDS)} if kind == "move" else {}
+        )

@@ -28,7 +28,9 @@ from model.stage import Stage
 MIN_RETRY_DELAY, MAX_RETRY_DELAY = 1, 61  # seconds
 MAX_SKIPPED = 6000  # seconds of retry delays that one plan may skip by advancing the clock
 SKIP_AFTER = 0.2  # seconds between two skips
-GO_RESTORE_TIMEOUT = 10  # seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s
+GO_RESTORE_TIMEOUT = (
+    10  # seconds; as documented, a Go worker exits if a local cluster is not restored within 15 s
+)
 LINGER = 1.5  # seconds that a pause of the node lasts, and that the test waits for activity that it does not require
 
 
@@ -59,8 +61,12 @@ class _Player:
         self.cluster = Cluster(stage)
         self.sender = Hawser(stage.node.url, timeout=120)
         self.readers = collections.defaultdict[str, Reader](Reader)
-        self.has_streams = any(op["kind"] == "stream" for step in plan["steps"] for op in step["ops"])
-        self.newest = self.current = 0  # the last build that was deployed, and the build that new workers run
+        self.has_streams = any(
+            op["kind"] == "stream" for step in plan["steps"] for op in step["ops"]
+        )
+        self.newest = self.current = (
+            0  # the last build that was deployed, and the build that new workers run
+        )
         self.backup: Backup | None = None
         self.sent = self.skipped = 0
         self.attempts.now = self.attempts.since = self.cluster.now()
@@ -80,8 +86,15 @@ class _Player:
     def create(self, agent: Op) -> None:
         wake = None
         if "wake" in agent:
-            wake = PREFIX, datetime.datetime.fromtimestamp(self.cluster.now() + 60 * agent["wake"], datetime.timezone.utc)
-        self.stage.hawser.agent(f"{PREFIX}/{agent['name']}").save({"log": []}, schema=self.builds[0].schema, wake=wake)
+            wake = (
+                PREFIX,
+                datetime.datetime.fromtimestamp(
+                    self.cluster.now() + 60 * agent["wake"], datetime.timezone.utc
+                ),
+            )
+        self.stage.hawser.agent(f"{PREFIX}/{agent['name']}").save(
+            {"log": []}, schema=self.builds[0].schema, wake=wake
+        )
 
     def play(self, event: Op) -> None:
         details = {key: value for key, value in event.items() if key != "kind"}
@@ -97,15 +110,28 @@ class _Player:
         if not any(worker.build.number == self.newest for worker in self.serving()):
             self.start(self.newest)
         self.settle()
-        if wakes := [agent.wake for agent in self.reference.agents.values() if agent.wake and not agent.is_finished]:
-            self.play({"kind": "advance", "minutes": max(round((max(wakes) - self.cluster.now()) / 60), 0) + 5})
+        if wakes := [
+            agent.wake
+            for agent in self.reference.agents.values()
+            if agent.wake and not agent.is_finished
+        ]:
+            self.play(
+                {
+                    "kind": "advance",
+                    "minutes": max(round((max(wakes) - self.cluster.now()) / 60), 0) + 5,
+                }
+            )
         self.await_exit(list(self.attempts.workers.values()))
         self.stage.until(self.difference)
         known = self.reference.agents
         stored = self.cluster.versions(self.heads(), {})
         for name, agent in known.items():
             if [version for version in stored if version.agent == name] != agent.versions:
-                raise Violation(Invariant.STATE, "history", f"the versions of {name} have changed since their saves")
+                raise Violation(
+                    Invariant.STATE,
+                    "history",
+                    f"the versions of {name} have changed since their saves",
+                )
         self.stage.count("stream resets", sum(reader.resets for reader in self.readers.values()))
 
     # Events.
@@ -117,9 +143,13 @@ class _Player:
                 self.sent += 1
                 earliest, mail = self.cluster.now(), f"m{self.sent}"
                 try:
-                    self.sender.agent(f"{PREFIX}/{name}").send({"id": mail, "step": step}, create=True)
+                    self.sender.agent(f"{PREFIX}/{name}").send(
+                        {"id": mail, "step": step}, create=True
+                    )
                 except HawserError as error:
-                    raise Violation(Invariant.MESSAGES, "send-fails", f"the test cannot send {mail}: {error}") from error
+                    raise Violation(
+                        Invariant.MESSAGES, "send-fails", f"the test cannot send {mail}: {error}"
+                    ) from error
                 self.reference.apply(Mail(mail, "the test", name, earliest, self.cluster.now()))
 
     def on_advance(self, event: Op) -> None:
@@ -203,7 +233,9 @@ class _Player:
         self.advance(0)
         self.rewind(backup)
         if event.get("keep_sender"):
-            list(self.sender.agents(PREFIX))  # reconnect; a send on the broken connection would retry until its timeout
+            list(
+                self.sender.agents(PREFIX)
+            )  # reconnect; a send on the broken connection would retry until its timeout
         else:
             self.sender.close()
             self.sender = Hawser(self.stage.node.url, timeout=120)
@@ -238,7 +270,9 @@ class _Player:
     def chosen(self, event: Op) -> list[Worker]:
         """Return the worker that an event names by its position, or else all workers."""
         workers = self.serving()
-        return [workers[event["worker"] % len(workers)]] if workers and "worker" in event else workers
+        return (
+            [workers[event["worker"] % len(workers)]] if workers and "worker" in event else workers
+        )
 
     def kill_all(self) -> None:
         for worker in self.attempts.workers.values():
@@ -248,10 +282,19 @@ class _Player:
         name, language = f"w{len(self.attempts.workers) + 1}-v{number}", self.plan["language"]
         command: list[object] = [sys.executable, "-X", "faulthandler", "app.py"]
         if language != "python":
-            command = ["node", "app.mjs"] if language == "typescript" else [toolchain.go_worker(), "program.json"]
-        env = {"HAWSER_INSTANCE": name, **({"HAWSER_ENDPOINTS": self.stage.node.endpoint} if language == "go" else {})}
+            command = (
+                ["node", "app.mjs"]
+                if language == "typescript"
+                else [toolchain.go_worker(), "program.json"]
+            )
+        env = {
+            "HAWSER_INSTANCE": name,
+            **({"HAWSER_ENDPOINTS": self.stage.node.endpoint} if language == "go" else {}),
+        }
         with self.stage.lock:
-            worker = Worker(name, self.builds[number], self.stage.start(name, command, f"v{number}", env))
+            worker = Worker(
+                name, self.builds[number], self.stage.start(name, command, f"v{number}", env)
+            )
             self.attempts.workers[name] = worker
         if len({each.build.number for each in self.serving()}) > 1:
             self.stage.count("mixed builds")
@@ -275,8 +318,16 @@ class _Player:
 
     def await_exit(self, workers: list[Worker]) -> None:
         def pending() -> Violation | None:
-            names = [worker.name for worker in workers if worker.process.was_signalled and worker.process.is_alive]
-            return Violation(Invariant.PROGRESS, "worker-stop", f"{names} ignore SIGTERM") if names else None
+            names = [
+                worker.name
+                for worker in workers
+                if worker.process.was_signalled and worker.process.is_alive
+            ]
+            return (
+                Violation(Invariant.PROGRESS, "worker-stop", f"{names} ignore SIGTERM")
+                if names
+                else None
+            )
 
         self.stage.until(pending)
 
@@ -300,12 +351,16 @@ class _Player:
         known, heads = self.heads(), self.cluster.heads()
         for name, number in known.items():
             if heads.get(name, 0) < number:
-                raise Violation(Invariant.STATE, "lost-version", f"version {number} of {name} has disappeared")
+                raise Violation(
+                    Invariant.STATE, "lost-version", f"version {number} of {name} has disappeared"
+                )
         versions = self.cluster.versions(heads, known)
         with self.stage.lock:
             for version in versions:
                 if version.number > 1:
-                    self.stage.note(f"  {version.writer} saves version {version.number} of {version.agent}: {version.state}")
+                    self.stage.note(
+                        f"  {version.writer} saves version {version.number} of {version.agent}: {version.state}"
+                    )
                     self.stage.count("saves")
                 self.reference.apply(version)
 
@@ -315,7 +370,10 @@ class _Player:
         Like those delays, the skips double until an attempt begins. Longer skips would reach wake times, and so
         could add work faster than the workers finish it.
         """
-        skipped_at, skips = time.monotonic(), collections.Counter[int]()  # by the number of attempts that had begun
+        skipped_at, skips = (
+            time.monotonic(),
+            collections.Counter[int](),
+        )  # by the number of attempts that had begun
 
         def pending() -> Violation | None:
             nonlocal skipped_at
@@ -324,20 +382,37 @@ class _Player:
             with self.stage.lock:
                 progress = Progress(self.reference, self.attempts, program.slots(self.plan))
                 late = progress.late(self.cluster.now())
-                may_retry = self.newest or any(each.at != "end" or each.is_overtaken for each in self.attempts.all.values())
-                waiting = sum(bool(each.asks) or self.attempts.is_held(each) for each in self.attempts.open())
+                may_retry = self.newest or any(
+                    each.at != "end" or each.is_overtaken for each in self.attempts.all.values()
+                )
+                waiting = sum(
+                    bool(each.asks) or self.attempts.is_held(each) for each in self.attempts.open()
+                )
                 begun = len(self.attempts.all)
             if not late:
                 return None
-            if may_retry and self.skipped < MAX_SKIPPED and time.monotonic() > skipped_at + SKIP_AFTER:
-                if (queue := self.cluster.queue())["sleeping"] and not queue["due"] and queue["running"] <= waiting:
+            if (
+                may_retry
+                and self.skipped < MAX_SKIPPED
+                and time.monotonic() > skipped_at + SKIP_AFTER
+            ):
+                if (
+                    (queue := self.cluster.queue())["sleeping"]
+                    and not queue["due"]
+                    and queue["running"] <= waiting
+                ):
                     seconds = min(MIN_RETRY_DELAY * 2 ** skips[begun], MAX_RETRY_DELAY)
                     skips[begun] += 1
                     self.skipped += seconds
                     self.advance(seconds)
                 skipped_at = time.monotonic()
-            work = "; ".join(f"{agent.name} has {[mail.id for mail in agent.inbox] or 'reached its wake time'}" for agent in late)
-            return Violation(Invariant.PROGRESS, "no-step", f"workers are running, but no step is saved: {work}")
+            work = "; ".join(
+                f"{agent.name} has {[mail.id for mail in agent.inbox] or 'reached its wake time'}"
+                for agent in late
+            )
+            return Violation(
+                Invariant.PROGRESS, "no-step", f"workers are running, but no step is saved: {work}"
+            )
 
         self.stage.until(pending)
         self.linger()
@@ -354,7 +429,9 @@ class _Player:
                 busy = len(self.attempts.open())
                 if not queue["running"]:
                     self.attempts.since = now
-            if time.monotonic() > deadline or (queue["running"] <= busy and (busy or not queue["due"] or not self.serving())):
+            if time.monotonic() > deadline or (
+                queue["running"] <= busy and (busy or not queue["due"] or not self.serving())
+            ):
                 return self.sync()
             time.sleep(0.02)
 
@@ -364,7 +441,9 @@ class _Player:
         for name, agent in self.reference.agents.items():
             inbox, expected = self.cluster.inbox(name), [mail.id for mail in agent.inbox]
             if sorted(inbox) != sorted(expected):
-                return Violation(Invariant.MESSAGES, "inbox", f"the inbox of {name} has {inbox}, not {expected}")
+                return Violation(
+                    Invariant.MESSAGES, "inbox", f"the inbox of {name} has {inbox}, not {expected}"
+                )
             readers = {"a reader that resumes": self.readers[name], "a new reader": Reader()}
             for who, reader in readers.items() if self.has_streams and agent.versions else ():
                 self.cluster.read(name, reader)

@@ -47,7 +47,9 @@ class Field:
 
     @classmethod
     def of(cls, found: Op) -> Field:
-        return cls(found["name"], found["name"], found["type"], found.get("in", ""), found.get("size", 2))
+        return cls(
+            found["name"], found["name"], found["type"], found.get("in", ""), found.get("size", 2)
+        )
 
     @property
     def path(self) -> str:
@@ -99,7 +101,9 @@ def go_states() -> list[list[Field]]:
 
 def go_state(fields: list[Field]) -> int:
     """Return the number of the Go worker's type with these fields."""
-    shapes = [[dataclasses.replace(field, id="") for field in state] for state in (fields, *go_states())]
+    shapes = [
+        [dataclasses.replace(field, id="") for field in state] for state in (fields, *go_states())
+    ]
     if shapes[0] not in shapes[1:]:
         raise Invalid("the Go worker has no type with these fields")
     return shapes[1:].index(shapes[0])
@@ -115,7 +119,13 @@ def builds(plan: Plan) -> list[Build]:
                 states[-1] = edited(states[-1], edit)
     schemas = [f"state/{number}" if plan.get("schema") else "" for number in range(len(states))]
     return [
-        Build(n, fields, _steps(plan, fields), schemas[n], {schemas[k]: _moves(states[k], fields) for k in range(n) if schemas[k]})
+        Build(
+            n,
+            fields,
+            _steps(plan, fields),
+            schemas[n],
+            {schemas[k]: _moves(states[k], fields) for k in range(n) if schemas[k]},
+        )
         for n, fields in enumerate(states)
     ]
 
@@ -135,7 +145,11 @@ def slots(plan: Plan) -> int:
 
 def ttl(plan: Plan) -> int:
     """Return the seconds that a claim outlives its worker."""
-    return 1 if any(event["kind"] in ("kill", "pause", "pause_node") for event in plan["events"]) else 3
+    return (
+        1
+        if any(event["kind"] in ("kill", "pause", "pause_node") for event in plan["events"])
+        else 3
+    )
 
 
 def records(fields: list[Field]) -> dict[str, dict[str, Field | str]]:
@@ -153,7 +167,9 @@ def records(fields: list[Field]) -> dict[str, dict[str, Field | str]]:
 
 def _moves(old: list[Field], new: list[Field]) -> list[tuple[str, str]]:
     paths = {field.id: field.path for field in new}
-    return [(field.path, paths.get(field.id, "")) for field in old if paths.get(field.id) != field.path]
+    return [
+        (field.path, paths.get(field.id, "")) for field in old if paths.get(field.id) != field.path
+    ]
 
 
 def _steps(plan: Plan, fields: list[Field]) -> dict[str, list[Op]]:
@@ -175,7 +191,15 @@ def _steps(plan: Plan, fields: list[Field]) -> dict[str, list[Op]]:
                 op["only"] = [name for name in op["agents"] if name not in asked(plan)]
             if op["kind"] == "set":
                 chosen = [field for field in fields if field.id in op["fields"]]
-                ops += [{"kind": "set", "path": field.path, "type": field.type, "value": field.values[-1]} for field in chosen]
+                ops += [
+                    {
+                        "kind": "set",
+                        "path": field.path,
+                        "type": field.type,
+                        "value": field.values[-1],
+                    }
+                    for field in chosen
+                ]
             elif op.get("only") != [] and ("to" not in op or op["to"] in everyone):
                 ops.append(op)
     return {**steps, IDLE: []}

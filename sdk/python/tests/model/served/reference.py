@@ -53,18 +53,26 @@ class Agent:
     schema: str = ""
     wake: float | None = None
     inbox: list[Mail] = field(default_factory=list)
-    handled: dict[str, list[int]] = field(default_factory=dict)  # the saved attempts for each message and question
+    handled: dict[str, list[int]] = field(
+        default_factory=dict
+    )  # the saved attempts for each message and question
     text: list[str] = field(default_factory=list)  # the chunks of the saved attempts
     is_finished: bool = False
 
     def has_work(self, now: float) -> bool:
-        return not self.is_finished and bool(self.inbox or (self.wake is not None and self.wake <= now))
+        return not self.is_finished and bool(
+            self.inbox or (self.wake is not None and self.wake <= now)
+        )
 
     def is_readable_by(self, build: Build) -> bool:
         """Report whether a build has a type or a migration for the state."""
         if self.schema:
             return self.schema == build.schema or self.schema in build.migrations
-        return all(self.values.get(each.path, "v0") in each.values for each in build.fields if each.type == "enum")
+        return all(
+            self.values.get(each.path, "v0") in each.values
+            for each in build.fields
+            if each.type == "enum"
+        )
 
 
 def flatten(record: dict[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
@@ -104,30 +112,59 @@ class Reference:
     def _check(self, agent: Agent, saved: Saved) -> None:
         build, log = self._attempts.workers[saved.writer].build, saved.state.get("log") or []
         if saved.is_rollback or log[: len(agent.log)] != agent.log:
-            text = f"goes back from the attempts {agent.log} with {agent.values} to the attempts {log}"
+            text = (
+                f"goes back from the attempts {agent.log} with {agent.values} to the attempts {log}"
+            )
             raise self._violation(Invariant.STATE, "rolled-back", saved, text)
         if saved.schema != build.schema or (agent.schema and not agent.is_readable_by(build)):
-            raise self._violation(Invariant.STATE, "schema", saved, f"has the schema {saved.schema!r} after {agent.schema!r}")
+            raise self._violation(
+                Invariant.STATE,
+                "schema",
+                saved,
+                f"has the schema {saved.schema!r} after {agent.schema!r}",
+            )
         if agent.is_finished or len(log) > len(agent.log) + 1:
-            raise self._violation(Invariant.ONCE, "extra-step", saved, f"adds the attempts {log[len(agent.log) :]}")
+            raise self._violation(
+                Invariant.ONCE, "extra-step", saved, f"adds the attempts {log[len(agent.log) :]}"
+            )
         for old, new in build.migrations.get(agent.schema, ()):
             if (value := agent.values.pop(old, None)) is not None and new:
                 agent.values[new] = value
         wake = None if agent.wake is None else (agent.wake, agent.wake)
         if len(log) > len(agent.log):  # otherwise the save has only consumed late answers
             attempt = self._attempts.all[log[-1]]
-            if attempt.at != "end" or (attempt.agent, attempt.worker.name) != (agent.name, saved.writer):
-                raise self._violation(Invariant.STATE, "failed-step", saved, f"has attempt {log[-1]}, which it did not complete")
+            if attempt.at != "end" or (attempt.agent, attempt.worker.name) != (
+                agent.name,
+                saved.writer,
+            ):
+                raise self._violation(
+                    Invariant.STATE,
+                    "failed-step",
+                    saved,
+                    f"has attempt {log[-1]}, which it did not complete",
+                )
             if attempt.is_wake:
                 self._take_wake(agent, saved)
             else:
                 self._take_message(agent, attempt, saved)
             wake = self._run(agent, attempt, saved, None if attempt.is_wake else wake)
         self._check_values(agent, build, saved)
-        if (wake is None) != (saved.wake is None) or (wake and saved.wake and not wake[0] - 0.01 <= saved.wake <= wake[1] + 0.01):
-            raise self._violation(Invariant.STATE, "wake-time", saved, f"has the wake time {saved.wake}, not one within {wake}")
+        if (wake is None) != (saved.wake is None) or (
+            wake and saved.wake and not wake[0] - 0.01 <= saved.wake <= wake[1] + 0.01
+        ):
+            raise self._violation(
+                Invariant.STATE,
+                "wake-time",
+                saved,
+                f"has the wake time {saved.wake}, not one within {wake}",
+            )
         if saved.is_finished != agent.is_finished:
-            raise self._violation(Invariant.STATE, "finished", saved, f"is {'' if saved.is_finished else 'not '}finished")
+            raise self._violation(
+                Invariant.STATE,
+                "finished",
+                saved,
+                f"is {'' if saved.is_finished else 'not '}finished",
+            )
 
     def _take_wake(self, agent: Agent, saved: Saved) -> None:
         if agent.wake is None or saved.time < agent.wake - SLACK:
@@ -135,9 +172,7 @@ class Reference:
             raise self._violation(Invariant.MESSAGES, "timer-is-not-due", saved, text)
         for mail in agent.inbox:
             if mail.latest < agent.wake - SLACK:
-                text = (
-                    f"handles the wake time before {mail.id}, which arrived {(agent.wake - mail.latest) / 60:.0f} minutes earlier"
-                )
+                text = f"handles the wake time before {mail.id}, which arrived {(agent.wake - mail.latest) / 60:.0f} minutes earlier"
                 raise self._violation(Invariant.MESSAGES, "timer-overtakes", saved, text)
 
     def _take_message(self, agent: Agent, attempt: Attempt, saved: Saved) -> None:
@@ -146,17 +181,37 @@ class Reference:
         earlier.append(attempt.receipt)
         if askers:
             if len(earlier) > 1 and not self._may_ask_again(askers):
-                raise self._violation(Invariant.ONCE, "question-repeats", saved, f"answers {attempt.cause} again")
+                raise self._violation(
+                    Invariant.ONCE, "question-repeats", saved, f"answers {attempt.cause} again"
+                )
             return
         mail = next((mail for mail in agent.inbox if mail.id == attempt.cause), None)
         if mail is None:
-            check, why = ("handled-twice", "was handled before") if len(earlier) > 1 else ("not-sent", "no save has sent")
-            raise self._violation(Invariant.MESSAGES, check, saved, f"handles {attempt.cause}, which {why}")
-        if (first := next(other for other in agent.inbox if other.sender == mail.sender)) is not mail:
-            raise self._violation(Invariant.MESSAGES, "order", saved, f"handles {mail.id} before {first.id} of the same sender")
+            check, why = (
+                ("handled-twice", "was handled before")
+                if len(earlier) > 1
+                else ("not-sent", "no save has sent")
+            )
+            raise self._violation(
+                Invariant.MESSAGES, check, saved, f"handles {attempt.cause}, which {why}"
+            )
+        if (
+            first := next(other for other in agent.inbox if other.sender == mail.sender)
+        ) is not mail:
+            raise self._violation(
+                Invariant.MESSAGES,
+                "order",
+                saved,
+                f"handles {mail.id} before {first.id} of the same sender",
+            )
         # A worker learns the cluster's time with its claim, so it cannot notice a later advance of the test clock.
         if agent.wake is not None and agent.wake + SLACK < min(mail.earliest, attempt.since):
-            raise self._violation(Invariant.MESSAGES, "message-overtakes", saved, f"handles {mail.id} before an earlier wake time")
+            raise self._violation(
+                Invariant.MESSAGES,
+                "message-overtakes",
+                saved,
+                f"handles {mail.id} before an earlier wake time",
+            )
         agent.inbox.remove(mail)
 
     def _may_ask_again(self, askers: list[Attempt]) -> bool:
@@ -166,25 +221,40 @@ class Reference:
         becomes a new one if its agent has saved another step between two attempts.
         """
         receipts = sorted(asker.receipt for asker in askers)
-        between = [each for each in self.agents[askers[0].agent].log if receipts[0] < each < receipts[-1] and each not in receipts]
+        between = [
+            each
+            for each in self.agents[askers[0].agent].log
+            if receipts[0] < each < receipts[-1] and each not in receipts
+        ]
         return bool(between) or any(asker.is_overtaken for asker in askers)
 
-    def _run(self, agent: Agent, attempt: Attempt, saved: Saved, wake: tuple[float, float] | None) -> tuple[float, float] | None:
+    def _run(
+        self, agent: Agent, attempt: Attempt, saved: Saved, wake: tuple[float, float] | None
+    ) -> tuple[float, float] | None:
         """Apply the operations of a step, and return the range of the next wake time."""
         for op in attempt.worker.build.steps[attempt.step]:
             kind, name = op["kind"], f"{attempt.cause}.{op.get('index')}"
             if agent.name not in op.get("only", [agent.name]):
                 continue
             if kind == "set":
-                values = {"number": attempt.receipt, "text": attempt.cause, "list": [attempt.receipt], "enum": op["value"]}
+                values = {
+                    "number": attempt.receipt,
+                    "text": attempt.cause,
+                    "list": [attempt.receipt],
+                    "enum": op["value"],
+                }
                 agent.values[op["path"]] = values[op["type"]]
             elif kind in ("sleep", "clear"):
                 wake = _wake(op, attempt, saved)
             elif kind == "send":
-                self.agents[op["to"]].inbox.append(Mail(name, agent.name, op["to"], saved.time, saved.time))
+                self.agents[op["to"]].inbox.append(
+                    Mail(name, agent.name, op["to"], saved.time, saved.time)
+                )
             elif kind == "stream":
                 agent.text.append(f"{attempt.receipt}.{op['index']}")
-            elif kind == "ask" and attempt.answers[name] not in self.agents[op["to"]].handled.get(name, ()):
+            elif kind == "ask" and attempt.answers[name] not in self.agents[op["to"]].handled.get(
+                name, ()
+            ):
                 text = f"got the answer {attempt.answers[name]!r} to {name}, which no saved step of {op['to']} has given"
                 raise self._violation(Invariant.MESSAGES, "wrong-answer", saved, text)
             elif kind == "finish":
@@ -195,8 +265,14 @@ class Reference:
     def _check_values(self, agent: Agent, build: Build, saved: Saved) -> None:
         """Compare the fields. A field that the writer's own history has removed may stay or disappear."""
         values, known = dict(flatten(saved.state)), {each.path for each in build.fields}
-        removed = {each.path for older in self._builds[: build.number] for each in older.fields} - known
-        expected = {path: value for path, value in agent.values.items() if path in values or path not in removed}
+        removed = {
+            each.path for older in self._builds[: build.number] for each in older.fields
+        } - known
+        expected = {
+            path: value
+            for path, value in agent.values.items()
+            if path in values or path not in removed
+        }
         if values != expected:
             text = f"has the fields {values}, but should have {expected}"
             raise self._violation(Invariant.STATE, "fields", saved, text)

@@ -14,8 +14,14 @@ from model.served.program import Build
 
 def sources(plan: Plan) -> dict[str, str]:
     """Return the files of all builds, by path."""
-    render = {"python": python.render, "typescript": typescript.render, "go": _render_go}[plan["language"]]
-    return {f"v{build.number}/{name}": text for build in program.builds(plan) for name, text in render(plan, build).items()}
+    render = {"python": python.render, "typescript": typescript.render, "go": _render_go}[
+        plan["language"]
+    ]
+    return {
+        f"v{build.number}/{name}": text
+        for build in program.builds(plan)
+        for name, text in render(plan, build).items()
+    }
 
 
 def _render_go(plan: Plan, build: Build) -> dict[str, str]:
@@ -28,5 +34,7 @@ def _render_go(plan: Plan, build: Build) -> dict[str, str]:
         "schema": build.schema,
         "migrations": build.migrations,
     }
-    steps = ",\n".join(f"  {json.dumps(name)}: {json.dumps(ops)}" for name, ops in build.steps.items())
+    steps = ",\n".join(
+        f"  {json.dumps(name)}: {json.dumps(ops)}" for name, ops in build.steps.items()
+    )
     return {"program.json": f'{json.dumps(settings)[:-1]}, "steps": {{\n{steps}\n}}}}\n'}

@@ -24,7 +24,9 @@ def migration(moves: list[tuple[str, str]]) -> Callable[[Any], Any]:
 
     def locate(state: Any, path: str) -> tuple[dict[str, Any], str]:
         *records, name = path.split(".")
-        return functools.reduce(lambda record, key: record.setdefault(key, {}), records, state), name
+        return functools.reduce(
+            lambda record, key: record.setdefault(key, {}), records, state
+        ), name
 
     def migrate(state: Any) -> Any:
         for old, new in moves:
@@ -42,7 +44,11 @@ class _Attempt:
 
     def __init__(self, turn: Any, message: Any) -> None:
         self.agent = turn.agent.name.rpartition("/")[2]
-        body = message.json() if message else {"id": f"{self.agent}-wake-{len(turn.state.log)}", "step": "woke"}
+        body = (
+            message.json()
+            if message
+            else {"id": f"{self.agent}-wake-{len(turn.state.log)}", "step": "woke"}
+        )
         self.cause, self.step = body["id"], body["step"]
         self.receipt = self.now = 0
 
@@ -54,7 +60,13 @@ class _Attempt:
         return {"id": self.id(index), "step": step}
 
     def _call(self, kind: str, index: int, value: Any) -> dict[str, Any]:
-        about = {"worker": WORKER, "agent": self.agent, "cause": self.cause, "step": self.step, "receipt": self.receipt}
+        about = {
+            "worker": WORKER,
+            "agent": self.agent,
+            "cause": self.cause,
+            "step": self.step,
+            "receipt": self.receipt,
+        }
         return {"kind": kind, "index": index, "value": value, **about}
 
 

@@ -36,7 +36,9 @@ def go_worker() -> pathlib.Path:
     go = os.environ.get("GO", "go")
     key = _run(HERE, go, "list", "-export", "-f", "{{.BuildID}}", "./worker")
     build = functools.partial(_run, HERE, go, "build", "-buildvcs=false", "-ldflags=-s -w", "-o")
-    return _cached("go", key.encode(), lambda folder: build(folder / "worker", "./worker")) / "worker"
+    return (
+        _cached("go", key.encode(), lambda folder: build(folder / "worker", "./worker")) / "worker"
+    )
 
 
 @functools.cache
@@ -51,7 +53,9 @@ def typescript_package() -> pathlib.Path:
 
     def build(folder: pathlib.Path) -> None:
         _copy(files, folder)
-        (folder / "node_modules").symlink_to(_cached("npm", _content(manifests), install) / "node_modules")
+        (folder / "node_modules").symlink_to(
+            _cached("npm", _content(manifests), install) / "node_modules"
+        )
         _run(folder, folder / "node_modules" / ".bin" / "tsc")
         (folder / "node_modules").unlink()
 
@@ -59,7 +63,9 @@ def typescript_package() -> pathlib.Path:
 
 
 def _content(files: Iterable[pathlib.Path]) -> bytes:
-    return b"\0".join(bytes(file.relative_to(TYPESCRIPT)) + b"\0" + source(file).read_bytes() for file in files)
+    return b"\0".join(
+        bytes(file.relative_to(TYPESCRIPT)) + b"\0" + source(file).read_bytes() for file in files
+    )
 
 
 def _copy(files: Iterable[pathlib.Path], folder: pathlib.Path) -> None:
@@ -70,7 +76,10 @@ def _copy(files: Iterable[pathlib.Path], folder: pathlib.Path) -> None:
 
 def _cached(name: str, key: bytes, fill: Callable[[pathlib.Path], object]) -> pathlib.Path:
     """Return the cache's folder for a key, and fill it if it is missing. Several processes may call this at once."""
-    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "hawser-served"
+    cache = (
+        pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
+        / "hawser-served"
+    )
     entry = cache / f"{name}-{hashlib.sha256(key).hexdigest()[:16]}"
     if not entry.is_dir():
         cache.mkdir(parents=True, exist_ok=True)
@@ -93,8 +102,14 @@ def _cached(name: str, key: bytes, fill: Callable[[pathlib.Path], object]) -> pa
 def _run(cwd: pathlib.Path, *command: object) -> str:
     words = [str(word) for word in command]
     if not shutil.which(words[0]):
-        raise OSError(f"the subject served needs the program {words[0]}; install it, or name other subjects")
-    done = subprocess.run(words, cwd=cwd, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+        raise OSError(
+            f"the subject served needs the program {words[0]}; install it, or name other subjects"
+        )
+    done = subprocess.run(
+        words, cwd=cwd, capture_output=True, text=True, timeout=TIMEOUT, check=False
+    )
     if done.returncode:
-        raise OSError(f"{' '.join(words)} exited with {done.returncode} in {cwd}:\n{done.stdout}{done.stderr}")
+        raise OSError(
+            f"{' '.join(words)} exited with {done.returncode} in {cwd}:\n{done.stdout}{done.stderr}"
+        )
     return done.stdout

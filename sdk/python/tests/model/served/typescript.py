@@ -39,7 +39,10 @@ def render(plan: Plan, build: Build) -> dict[str, str]:
     """Return the module of a build."""
     options = f"concurrency: {program.slots(plan)}, ttl: {1000 * program.ttl(plan)}, grace: {1000 * program.GRACE}"
     if build.schema:
-        migrations = ", ".join(f'"{schema}": migration({json.dumps(moves)})' for schema, moves in build.migrations.items())
+        migrations = ", ".join(
+            f'"{schema}": migration({json.dumps(moves)})'
+            for schema, moves in build.migrations.items()
+        )
         options += f', schema: "{build.schema}", migrations: {{ {migrations} }}'
     parse = _parser(program.records(build.fields), "", "  ")
     parts = [
@@ -49,7 +52,11 @@ def render(plan: Plan, build: Build) -> dict[str, str]:
         "const steps = {",
     ]
     for name, ops in build.steps.items():
-        parts += [f"  async {name}(turn, world) {{", *(f"    {line}" for op in ops for line in _guarded(op)), "  },"]
+        parts += [
+            f"  async {name}(turn, world) {{",
+            *(f"    {line}" for op in ops for line in _guarded(op)),
+            "  },",
+        ]
     return {"app.mjs": "\n".join([*parts, "};\n", MAIN % (PREFIX, options)])}
 
 
@@ -62,7 +69,11 @@ def _parser(records: dict[str, dict[str, Field | str]], path: str, indent: str) 
         else:
             stored = "state." + member.path.replace(".", "?.")
             default = {"number": "0", "text": '""', "list": "[]"}.get(member.type)
-            value = f"{stored} ?? {default}" if default else f"oneOf({json.dumps(member.values)}, {stored})"
+            value = (
+                f"{stored} ?? {default}"
+                if default
+                else f"oneOf({json.dumps(member.values)}, {stored})"
+            )
         text += f"{indent}{name}: {value},\n"
     return text
 
@@ -70,17 +81,30 @@ def _parser(records: dict[str, dict[str, Field | str]], path: str, indent: str) 
 def _guarded(op: Op) -> list[str]:
     if "only" not in op:
         return _lines(op)
-    return [f"if ({json.dumps(op['only'])}.includes(world.agent)) {{", *(f"  {line}" for line in _lines(op)), "}"]
+    return [
+        f"if ({json.dumps(op['only'])}.includes(world.agent)) {{",
+        *(f"  {line}" for line in _lines(op)),
+        "}",
+    ]
 
 
 def _lines(op: Op) -> list[str]:
     kind, index = op["kind"], op.get("index")
     if kind == "set":
-        values = {"number": "world.receipt", "text": "world.cause", "list": "[world.receipt]", "enum": json.dumps(op["value"])}
+        values = {
+            "number": "world.receipt",
+            "text": "world.cause",
+            "list": "[world.receipt]",
+            "enum": json.dumps(op["value"]),
+        }
         return [f"turn.state.{op['path']} = {values[op['type']]};"]
     if kind == "sleep":
         ms = 60_000 * op["minutes"]
-        return [f"turn.sleepUntil(1000 * world.now + {ms});" if op.get("absolute") else f"turn.sleepFor({ms});"]
+        return [
+            f"turn.sleepUntil(1000 * world.now + {ms});"
+            if op.get("absolute")
+            else f"turn.sleepFor({ms});"
+        ]
     if kind in ("send", "ask"):
         arguments = f'"{PREFIX}/{op["to"]}", world.message({index}, "{op["step"]}")'
         if kind == "send":
@@ -95,6 +119,8 @@ def _lines(op: Op) -> list[str]:
     return {
         "clear": ["turn.sleepUntil(null);"],
         "stream": [f"await turn.stream(`${{world.receipt}}.{index}`);"],
-        "fail": [f'if (await world.report("fail", {index})) throw new Error("the plan fails this attempt");'],
+        "fail": [
+            f'if (await world.report("fail", {index})) throw new Error("the plan fails this attempt");'
+        ],
         "finish": ["return done;"],
     }[kind]

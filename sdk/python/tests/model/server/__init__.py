@@ -29,7 +29,12 @@ def generate(rng: random.Random) -> Plan:
 
 def prepare() -> None:
     """Import the server and LangChain once. Plans and their servers are forked."""
-    names = ["model.server.player", "hawserdb.langgraph.server._command", "uvicorn.protocols.http.auto", "uvloop"]
+    names = [
+        "model.server.player",
+        "hawserdb.langgraph.server._command",
+        "uvicorn.protocols.http.auto",
+        "uvloop",
+    ]
     for name in [*names, "langchain.agents", "langchain.agents.middleware", "langchain.tools"]:
         importlib.import_module(name)
 

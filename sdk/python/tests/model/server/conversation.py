@@ -46,7 +46,11 @@ def client_namespace(plan: Plan, user: User) -> list[str] | None:
     """Return the namespace in which a client finds the graph's memories, or None if the handlers refuse clients."""
     if "store_handler" not in plan and plan.get("handlers") == "general":
         return None
-    return ["memories"] if plan.get("store_handler") in ("prefix", "always") else [user.name, "memories"]
+    return (
+        ["memories"]
+        if plan.get("store_handler") in ("prefix", "always")
+        else [user.name, "memories"]
+    )
 
 
 class Conversation:
@@ -55,19 +59,37 @@ class Conversation:
     def __init__(self, plan: Plan, stage: Stage, user: User, host: Host) -> None:
         self._stage, self._user, self._host, self._deployment = stage, user, host, user.deployment
         self._kinds, self._namespace = kinds_of(plan["graph"]), client_namespace(plan, user)
-        assistant, configurable = "chat", {"langgraph_auth_user_id": user.name, TITLES: [user.secret]}
+        assistant, configurable = (
+            "chat",
+            {"langgraph_auth_user_id": user.name, TITLES: [user.secret]},
+        )
         if "assistant" in plan:
-            assistant = user.call("/assistants", {"graph_id": "chat", "config": {"configurable": ASSISTANT}})["assistant_id"]
+            assistant = user.call(
+                "/assistants", {"graph_id": "chat", "config": {"configurable": ASSISTANT}}
+            )["assistant_id"]
             configurable |= ASSISTANT
         self.remote = Remote(user, stage.hawser, assistant)
-        self._oracle = Oracle(plan, Plain(plan, stage.folder / "app.py", {**configurable, "thread_id": self.remote.id}))
+        self._oracle = Oracle(
+            plan,
+            Plain(plan, stage.folder / "app.py", {**configurable, "thread_id": self.remote.id}),
+        )
         if self._namespace:
             profile = {"event": 0, "text": user.secret}
-            user.call("/store/items", {"namespace": self._namespace, "key": "profile", "value": profile}, method="PUT")
-            self._oracle.plain.store.put((user.name, "memories") if has_own_prefix(plan) else ("memories",), "profile", profile)
+            user.call(
+                "/store/items",
+                {"namespace": self._namespace, "key": "profile", "value": profile},
+                method="PUT",
+            )
+            self._oracle.plain.store.put(
+                (user.name, "memories") if has_own_prefix(plan) else ("memories",),
+                "profile",
+                profile,
+            )
         self._pages: list[Page] = []  # that have shown questions, oldest first
         self.faults: Faults | None = None  # of the current event
-        self.turns: list[Turn] = []  # the runs of the current event, in the order of their admission
+        self.turns: list[
+            Turn
+        ] = []  # the runs of the current event, in the order of their admission
 
     def save(self) -> Callable[[], None]:
         """Return a function that takes the oracle back to its present state."""
@@ -83,23 +105,40 @@ class Conversation:
         """Play an event, unless it does not apply to the thread."""
         if not (request := self._oracle.request_for(event)):
             return
-        play = {"edit": self._edit, "stale": self._answer_late, "invalid": self._send_invalid}.get(event["kind"], self._run)
+        play = {"edit": self._edit, "stale": self._answer_late, "invalid": self._send_invalid}.get(
+            event["kind"], self._run
+        )
         play(self._host.new_turn(request, self._user))
         self.check()
 
     def check(self) -> None:
         """Compare the thread and the store with the oracle. The thread has no open run."""
         state = self.remote.state()
-        actual, expected = self._oracle.comparable(view_of(state)), self._oracle.comparable(self._oracle.view())
+        actual, expected = (
+            self._oracle.comparable(view_of(state)),
+            self._oracle.comparable(self._oracle.view()),
+        )
         if actual != expected:
-            raise Violation(Invariant.TRANSPARENCY, "state", f"{self._user.name}'s thread is\n  {actual}\ninstead of\n  {expected}")
+            raise Violation(
+                Invariant.TRANSPARENCY,
+                "state",
+                f"{self._user.name}'s thread is\n  {actual}\ninstead of\n  {expected}",
+            )
         if actual.questions and (page := Page.of(state)) not in self._pages:
             self._pages.append(page)
         if self._namespace and "remember" in self._kinds:
-            found = self._user.call("/store/items/search", {"namespace_prefix": self._namespace, "limit": MAX_ITEMS})["items"]
+            found = self._user.call(
+                "/store/items/search", {"namespace_prefix": self._namespace, "limit": MAX_ITEMS}
+            )["items"]
             items = {item["key"]: item["value"] for item in found}
-            if items != (right := {key: value for (_, key), value in self._oracle.plain.items().items()}):
-                raise Violation(Invariant.TRANSPARENCY, "store", f"{self._user.name} has the items {items}, not {right}")
+            if items != (
+                right := {key: value for (_, key), value in self._oracle.plain.items().items()}
+            ):
+                raise Violation(
+                    Invariant.TRANSPARENCY,
+                    "store",
+                    f"{self._user.name} has the items {items}, not {right}",
+                )
 
     # Requests that start no ordinary run
 
@@ -123,14 +162,19 @@ class Conversation:
         self._stage.note(f"{self._user.name} edits {body}")
         self._stage.count("edit of a subgraph" if "inside" in turn.request else "edit")
         self.remote.call("/state", body, status)
-        if "inside" in turn.request and view_of(self.remote.state()).questions != self._oracle.view().questions:
+        if (
+            "inside" in turn.request
+            and view_of(self.remote.state()).questions != self._oracle.view().questions
+        ):
             self._answer_restarted_node()
 
     def _answer_restarted_node(self) -> None:
         """Answer a node's later question, after an edit has restarted the node. Its first question must not get the answer."""
         self._stage.count("answer for a restarted node")
         for options in ({"by_id": True}, {"without_answer": True}):
-            path, body = self.remote.encode(self._host.new_turn({"kind": "continue", **options}, self._user).request)
+            path, body = self.remote.encode(
+                self._host.new_turn({"kind": "continue", **options}, self._user).request
+            )
             response = self._user.send("POST", f"/threads/{self.remote.id}{path}", body)
             self._stage.note(f"{self._user.name} sends {body}, and gets {response.status}")
             self._deployment.until("the run does not end", self.remote.is_idle)
@@ -138,10 +182,18 @@ class Conversation:
     def _answer_late(self, turn: Turn) -> None:
         """Answer a page whose questions are no longer open."""
         now = self.remote.page()
-        if not (pages := [page for page in reversed(self._pages) if not page.questions.keys() & now.questions.keys()]):
+        if not (
+            pages := [
+                page
+                for page in reversed(self._pages)
+                if not page.questions.keys() & now.questions.keys()
+            ]
+        ):
             return
         page = pages[turn.request["back"] % len(pages)]
-        if page.checkpoint_id == now.checkpoint_id:  # only an id can tell two questions of one step apart
+        if (
+            page.checkpoint_id == now.checkpoint_id
+        ):  # only an id can tell two questions of one step apart
             turn.request["by_id"] = True
         path, body = self.remote.encode_stale(turn.request, page)
         self._stage.note(f"{self._user.name} answers an old page: {path} {body}")
@@ -151,7 +203,10 @@ class Conversation:
     def _send_invalid(self, turn: Turn) -> None:
         """Send an input that the state rejects. Plain LangGraph does not get it."""
         self._admit(turn, *self.remote.encode(turn.request))
-        self._deployment.until("the invalid run does not end", lambda: self.remote.is_idle() and not turn.reader.is_alive())
+        self._deployment.until(
+            "the invalid run does not end",
+            lambda: self.remote.is_idle() and not turn.reader.is_alive(),
+        )
         self._check_status(turn, "error")
         self._check_readable()
 
@@ -159,20 +214,37 @@ class Conversation:
 
     def _admit(self, turn: Turn, path: str, body: Part) -> None:
         self._stage.note(f"{turn.name} of {self._user.name}: {path} {body}")
-        self._stage.count(f"{turn.request['kind']} in the {turn.request.get('protocol', 'run')} protocol")
-        response = self._schedule(body) if "cron" in turn.request else self.remote.call(path, body, check="refused")
-        turn.run_id, since = response.get("result", response)["run_id"], response.get("meta", {}).get("applied_through_seq")
+        self._stage.count(
+            f"{turn.request['kind']} in the {turn.request.get('protocol', 'run')} protocol"
+        )
+        response = (
+            self._schedule(body)
+            if "cron" in turn.request
+            else self.remote.call(path, body, check="refused")
+        )
+        turn.run_id, since = (
+            response.get("result", response)["run_id"],
+            response.get("meta", {}).get("applied_through_seq"),
+        )
         turn.reader = Reader(self._user, self.remote.id, turn.run_id, since)
 
     def _schedule(self, body: Part) -> Part:
         """Let a cron start a run, by moving the cluster's clock to its time. Return that run."""
         node = self._stage.node
         self._stage.count("cron")
-        minute = datetime.datetime.fromtimestamp(node.now() + CRON_DELAY, datetime.timezone.utc).minute
-        cron = self.remote.call("/runs/crons", {**body, "schedule": f"{minute} * * * *"}, check="refused")
+        minute = datetime.datetime.fromtimestamp(
+            node.now() + CRON_DELAY, datetime.timezone.utc
+        ).minute
+        cron = self.remote.call(
+            "/runs/crons", {**body, "schedule": f"{minute} * * * *"}, check="refused"
+        )
 
         def runs() -> list[Part]:
-            return [run for run in self.remote.call("/runs?limit=100") if run["metadata"].get("cron_id") == cron["cron_id"]]
+            return [
+                run
+                for run in self.remote.call("/runs?limit=100")
+                if run["metadata"].get("cron_id") == cron["cron_id"]
+            ]
 
         node.advance(CRON_DELAY)
         self._deployment.until("the cron starts no run", runs)
@@ -193,7 +265,9 @@ class Conversation:
             heads = remote.heads()
             deployment.wake()
             if changed := remote.heads() ^ heads:
-                raise Violation(Invariant.TURNS, "fenced", f"a former worker has changed {sorted(changed)}")
+                raise Violation(
+                    Invariant.TURNS, "fenced", f"a former worker has changed {sorted(changed)}"
+                )
         if first.cancel:
             oracle.load(before)
             oracle.predict(first)  # up to its last call
@@ -228,7 +302,9 @@ class Conversation:
         if kind in ("interrupt", "rollback"):
             for turn in self.turns:
                 turn.cancel = kind
-        if kind != "undo":  # timing decides which tasks of a cancelled step have finished, and a message discards them
+        if (
+            kind != "undo"
+        ):  # timing decides which tasks of a cancelled step have finished, and a message discards them
             self.turns.append(second)
             self._admit(second, *self.remote.encode(second.request, first.cancel or "enqueue"))
         if kind in ("cancel", "undo"):
@@ -242,7 +318,9 @@ class Conversation:
 
     def _await_stream(self, turn: Turn) -> None:
         if turn is self.turns[0] or not turn.cancel:
-            self._deployment.until(f"the stream of {turn.name} does not end", lambda: not turn.reader.is_alive())
+            self._deployment.until(
+                f"the stream of {turn.name} does not end", lambda: not turn.reader.is_alive()
+            )
         turn.reader.close()
         turn.reader.inspect()
 
@@ -255,18 +333,24 @@ class Conversation:
 
     def _check_status(self, turn: Turn, right: str) -> None:
         if (status := self.remote.call(f"/runs/{turn.run_id}")["status"]) != right:
-            raise Violation(Invariant.TURNS, "outcome", f"{turn.name} ends with {status}, not {right}")
+            raise Violation(
+                Invariant.TURNS, "outcome", f"{turn.name} ends with {status}, not {right}"
+            )
 
     def _check_run(self, turn: Turn) -> None:
         if turn.cancel == "rollback":
             self.remote.call(f"/runs/{turn.run_id}", status=404)
             return
-        self._check_status(turn, "interrupted" if turn.cancel else "error" if turn.fails else "success")
+        self._check_status(
+            turn, "interrupted" if turn.cancel else "error" if turn.fails else "success"
+        )
         if turn.cancel:
             return
         for option in turn.request.keys() & {"wrong", "waived"}:
             self._stage.count(f"{option} answer")
-        entry = next(entry for entry in self.remote.record()["ended"] if entry["run_id"] == turn.run_id)
+        entry = next(
+            entry for entry in self.remote.record()["ended"] if entry["run_id"] == turn.run_id
+        )
         takeovers, view = entry["attempt"] - entry["first_attempt"], turn.expected.view
         self._stage.count("takeover", takeovers)
         turn.actual.is_taken_over = takeovers > 0
@@ -277,7 +361,11 @@ class Conversation:
         if turn.fails or view.next or view.questions:
             return
         if (result := messages_of(self.remote.call(f"/runs/{turn.run_id}/join"))) != view.messages:
-            raise Violation(Invariant.TRANSPARENCY, "result", f"{turn.name} returns {result}, not {view.messages}")
+            raise Violation(
+                Invariant.TRANSPARENCY,
+                "result",
+                f"{turn.name} returns {result}, not {view.messages}",
+            )
 
     def _check_thread_status(self, last: Turn) -> None:
         if last.cancel:
@@ -285,7 +373,9 @@ class Conversation:
         view = last.expected.view
         right = "error" if last.fails else "idle"
         is_node_error = "wrong" not in last.request and last.expected.outcome["error"]
-        if (view.next or view.questions) and not is_node_error:  # a refused or unused answer leaves the thread waiting
+        if (
+            view.next or view.questions
+        ) and not is_node_error:  # a refused or unused answer leaves the thread waiting
             right = "interrupted"
         if (status := self.remote.call("")["status"]) != right:
             raise Violation(Invariant.TURNS, "status", f"the thread is {status}, not {right}")

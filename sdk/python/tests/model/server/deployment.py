@@ -50,7 +50,11 @@ class Deployment:
         """Raise a violation if a process has ended although the plan has not signalled it."""
         for server in list(self.ports):
             if server.code is not None:
-                raise Violation(Invariant.ISOLATION, "exit", f"{server.name} has exited:\n{server.output()[-1500:]}")
+                raise Violation(
+                    Invariant.ISOLATION,
+                    "exit",
+                    f"{server.name} has exited:\n{server.output()[-1500:]}",
+                )
 
     def until(self, what: str, is_reached: Callable[[], object]) -> None:
         def pending() -> Violation | None:
@@ -62,19 +66,38 @@ class Deployment:
     def launch(self, **environment: str) -> Server:
         """Start a process, and wait until it listens or exits."""
         stage, server = self._stage, self._spares.pop(0)
-        flags = ["--host", HOST, "--port", "0", "--ttl", str(TTL), "--config", str(stage.folder / "langgraph.json")]
-        settings = {"environment": {"HAWSER_URL": stage.node.url, **environment}, "flags": [*flags, *self._flags]}
+        flags = [
+            "--host",
+            HOST,
+            "--port",
+            "0",
+            "--ttl",
+            str(TTL),
+            "--config",
+            str(stage.folder / "langgraph.json"),
+        ]
+        settings = {
+            "environment": {"HAWSER_URL": stage.node.url, **environment},
+            "flags": [*flags, *self._flags],
+        }
         with stage.lock:
             server.inbox.append(settings)
             stage.lock.notify_all()
-        self.until(f"{server.name} does not listen", lambda: "CTRL+C" in server.output() or server.code is not None)
+        self.until(
+            f"{server.name} does not listen",
+            lambda: "CTRL+C" in server.output() or server.code is not None,
+        )
         return server
 
     def start(self) -> None:
         """Start a process that receives requests."""
         server = self.launch()
         if server.code is not None:
-            raise Violation(Invariant.PROGRESS, "start", f"{server.name} does not start:\n{server.output()[-1500:]}")
+            raise Violation(
+                Invariant.PROGRESS,
+                "start",
+                f"{server.name} does not start:\n{server.output()[-1500:]}",
+            )
         self.ports[server] = int(re.findall(r"running on \S+:(\d+)", server.output())[0])
 
     def crash(self, server: Server, kind: str) -> None:
@@ -103,11 +126,17 @@ class Deployment:
     def join(self, server: Server) -> None:
         self.until(f"{server.name} does not exit", lambda: server.code is not None)
         if server.code:
-            raise Violation(Invariant.PROGRESS, "stop", f"{server.name} exits with {server.code}:\n{server.output()[-1500:]}")
+            raise Violation(
+                Invariant.PROGRESS,
+                "stop",
+                f"{server.name} exits with {server.code}:\n{server.output()[-1500:]}",
+            )
 
     def connection(self, timeout: float = TIMEOUT) -> http.client.HTTPConnection:
         ports = list(self.ports.values())
-        return http.client.HTTPConnection(HOST, ports[next(self._turns) % len(ports)], timeout=timeout)
+        return http.client.HTTPConnection(
+            HOST, ports[next(self._turns) % len(ports)], timeout=timeout
+        )
 
     def close(self) -> None:
         for server in self.servers.values():

@@ -25,7 +25,9 @@ class Faults:
     def __init__(self, stage: Stage, remote: Remote, turns: list[Turn]) -> None:
         self._stage, self._remote, self._deployment = stage, remote, remote.user.deployment
         self._turns, self.turn = turns, turns[0]
-        calls = sorted(self.turn.expected.calls, key=lambda call: (call["checkpoint"], call["task"]))
+        calls = sorted(
+            self.turn.expected.calls, key=lambda call: (call["checkpoint"], call["task"])
+        )
         keys = [key_of(call) for call in calls]
         keys = [key for key in keys if keys.count(key) == 1]
         self._faults = self.turn.request.get("faults", []) if keys else []
@@ -51,7 +53,9 @@ class Faults:
         for fault in self._faults:
             kind, server = fault["kind"], None
             if "at" in fault:
-                self._deployment.until("the run does not continue", lambda: self._holder() or self.has_run_ended())
+                self._deployment.until(
+                    "the run does not continue", lambda: self._holder() or self.has_run_ended()
+                )
                 if not (server := self._holder()):
                     break
             self._stage.note(f"  {kind} during {self.target[0]}")
@@ -73,7 +77,11 @@ class Faults:
         return all(entry["run_id"] != self.turn.run_id for entry in self._remote.record()["open"])
 
     def _holder(self, other_than: Server | None = None) -> Server | None:
-        holders = [server for server in self._holders if server in self._deployment.ports and server is not other_than]
+        holders = [
+            server
+            for server in self._holders
+            if server in self._deployment.ports and server is not other_than
+        ]
         return holders[-1] if holders else None
 
     def _aim_at_next(self) -> None:
@@ -102,5 +110,8 @@ class Faults:
     def _expire(self, server: Server) -> None:
         """Stall a process until it has lost its run, as a busy machine does. The checks do not learn of this fault."""
         server.signal(signal.SIGSTOP)
-        self._deployment.until("no process takes the run over", lambda: self._holder(other_than=server) or self.has_run_ended())
+        self._deployment.until(
+            "no process takes the run over",
+            lambda: self._holder(other_than=server) or self.has_run_ended(),
+        )
         server.signal(signal.SIGCONT)

@@ -19,13 +19,43 @@ from model.server.programs import QUESTIONS, Programs, kinds_of
 
 OPTIONAL = (
     *grammar.OPTIONAL,
-    *("state", "schemas", "context_schema", "factory", "assistant", "routes", "lifespan", "index", "key", "goto", "defer"),
+    *(
+        "state",
+        "schemas",
+        "context_schema",
+        "factory",
+        "assistant",
+        "routes",
+        "lifespan",
+        "index",
+        "key",
+        "goto",
+        "defer",
+    ),
     *("identity", "handlers", "store_handler", "own_prefix"),
-    *("user", "protocol", "pinned", "modes", "exit", "spoil", "wrong", "waived", "inside", "direct", "cron", "at_breakpoint"),
+    *(
+        "user",
+        "protocol",
+        "pinned",
+        "modes",
+        "exit",
+        "spoil",
+        "wrong",
+        "waived",
+        "inside",
+        "direct",
+        "cron",
+        "at_breakpoint",
+    ),
 )
 CRASHES = ("kill", "pause", "drain", "overdue")  # each needs another process
 CANCELS = ("interrupt", "rollback", "cancel", "undo")
-PLACES = ("checkpoint", "checkpoint_id", "configurable", "thread protocol")  # in which a request can name a checkpoint
+PLACES = (
+    "checkpoint",
+    "checkpoint_id",
+    "configurable",
+    "thread protocol",
+)  # in which a request can name a checkpoint
 MODES = ("updates", "custom", "tasks", "checkpoints", "debug", "events")
 
 # A plan enables a few features, which it draws with these weights.
@@ -49,7 +79,9 @@ def generate(rng: random.Random) -> Plan:
 class _Generator:
     def __init__(self, rng: random.Random) -> None:
         self._rng, self._crashes = rng, 0
-        self._features = set(rng.choices(list(FEATURES), list(FEATURES.values()), k=rng.randint(3, 6)))
+        self._features = set(
+            rng.choices(list(FEATURES), list(FEATURES.values()), k=rng.randint(3, 6))
+        )
         self._features |= {IMPLIED[feature] for feature in self._features & IMPLIED.keys()}
         if "send" in self._features:  # a takeover fails a run whose Send has an untracked value
             self._features.discard("untracked")
@@ -65,12 +97,18 @@ class _Generator:
         rng = self._rng
         self._plan = plan = {"graph": self._programs.graph(), **self._project(), **self._auth()}
         if plan.get("handlers") == "general" and "store_handler" not in plan:
-            for part in walk(plan["graph"]):  # no client can create a namespace, so a repeated node would find its own
+            for part in walk(
+                plan["graph"]
+            ):  # no client can create a namespace, so a repeated node would find its own
                 part["kind"] = "recall" if part["kind"] == "browse" else part["kind"]
         if self._uses("compiled-breakpoint"):
             plan |= self._programs.breakpoint(plan)
         ann, bob = {}, {"user": "bob"}
-        events = [event | user for user in (ann, bob, *rng.choices([ann, bob], k=rng.randint(1, 2))) for event in self._turn()]
+        events = [
+            event | user
+            for user in (ann, bob, *rng.choices([ann, bob], k=rng.randint(1, 2)))
+            for event in self._turn()
+        ]
         events.insert(rng.randint(1, 3), {"kind": "snoop"})
         events.append({"kind": "snoop", **bob})
         if self._uses("restore"):
@@ -83,10 +121,16 @@ class _Generator:
         if self._uses("validation"):
             project["state"] = "pydantic"
         else:
-            project |= self._maybe(0.5, state=rng.choice(["pydantic", "dataclass", "delta"])) | self._maybe(0.2, schemas=True)
+            project |= self._maybe(
+                0.5, state=rng.choice(["pydantic", "dataclass", "delta"])
+            ) | self._maybe(0.2, schemas=True)
         project |= self._maybe(0.4, context_schema=rng.choice(["dataclass", "pydantic"]))
         project |= self._maybe(0.4, factory=rng.choice(["function", "coroutine", "manager"]))
-        project |= self._maybe(0.25, assistant=True) | self._maybe(0.15, routes=True) | self._maybe(0.1, lifespan=True)
+        project |= (
+            self._maybe(0.25, assistant=True)
+            | self._maybe(0.15, routes=True)
+            | self._maybe(0.1, lifespan=True)
+        )
         project |= self._maybe(0.07, key=True)
         return project | ({"index": True} if self._uses("store", 0.3) else {})
 
@@ -95,10 +139,15 @@ class _Generator:
         if not self._features & {"store", "client"} and rng.random() < 0.08:
             return {"handlers": "none"}
         auth = self._maybe(0.7, handlers=rng.choice(["general", "general", "actions", "members"]))
-        auth |= self._maybe(0.8, store_handler=rng.choice(["check", "always", "prefix"])) | self._maybe(0.3, own_prefix=True)
+        auth |= self._maybe(
+            0.8, store_handler=rng.choice(["check", "always", "prefix"])
+        ) | self._maybe(0.3, own_prefix=True)
         # A handler that a run calls gets an error if it reads a field without a JSON form.
         runs_ask_owner = self._uses("client") or self._uses("cron")
-        return auth | self._maybe(0.6, identity=rng.choice(["dict", "object", "dict" if runs_ask_owner else "organisation"]))
+        return auth | self._maybe(
+            0.6,
+            identity=rng.choice(["dict", "object", "dict" if runs_ask_owner else "organisation"]),
+        )
 
     def _add_restore(self, events: list[Part]) -> None:
         """Add a backup between two events or during a run, and a later restore."""
@@ -106,7 +155,9 @@ class _Generator:
         first, last = sorted(rng.sample(range(len(events)), 2))
         events.insert(last, {"kind": "restore"})
         faults = events[first].get("faults", [])
-        if events[first]["kind"] in ("message", "continue") and not any(fault["kind"] in CANCELS for fault in faults):
+        if events[first]["kind"] in ("message", "continue") and not any(
+            fault["kind"] in CANCELS for fault in faults
+        ):
             events[first]["faults"] = [*faults, {"kind": "backup", "at": rng.randrange(60)}]
         events.insert(first, {"kind": "backup"})
 
@@ -126,7 +177,9 @@ class _Generator:
             if self._uses("form", 0.6):
                 yield {"kind": "continue", "wrong": True, **self._protocol()}
             yield self._request(
-                "continue", **self._maybe(0.4, by_id=True), **({"waived": True} if self._uses("waiver", 0.4) else {})
+                "continue",
+                **self._maybe(0.4, by_id=True),
+                **({"waived": True} if self._uses("waiver", 0.4) else {}),
             )
             if rng.random() < 0.25:
                 yield self._stale()
@@ -142,7 +195,12 @@ class _Generator:
 
     def _stale(self) -> Part:
         rng = self._rng
-        return {"kind": "stale", "back": rng.choice([0, 0, 1, 2]), "place": rng.choice(PLACES), **self._maybe(0.5, by_id=True)}
+        return {
+            "kind": "stale",
+            "back": rng.choice([0, 0, 1, 2]),
+            "place": rng.choice(PLACES),
+            **self._maybe(0.5, by_id=True),
+        }
 
     def _protocol(self) -> Part:
         return self._maybe(0.4, protocol="thread")
@@ -151,7 +209,9 @@ class _Generator:
         rng, plan = self._rng, self._plan
         request = self._programs.request(plan, kind) | fields | self._protocol()
         if kind == "message" and self._uses("cron", 0.5):
-            request = {key: value for key, value in request.items() if key != "protocol"} | {"cron": True}
+            request = {key: value for key, value in request.items() if key != "protocol"} | {
+                "cron": True
+            }
         if "protocol" not in request:
             request |= self._maybe(0.3, modes=rng.sample(MODES, 2))
             request |= self._maybe(0.4, pinned=True) if kind != "regenerate" else {}
@@ -162,19 +222,29 @@ class _Generator:
         if "gather" in kinds_of(plan["graph"]) or "spoil" in request:
             request.pop("recursion_limit", None)
         faults = self._faults(kind)
-        if {"kill", "pause", "expire", "overdue", *CANCELS}.intersection(fault["kind"] for fault in faults):
+        if {"kill", "pause", "expire", "overdue", *CANCELS}.intersection(
+            fault["kind"] for fault in faults
+        ):
             request.pop("durability", None)  # otherwise timing would decide which steps are saved
         return request | ({"faults": faults} if faults else {})
 
     def _faults(self, request_kind: str) -> list[Part]:
         rng = self._rng
-        if not self._crashes and self._uses("overdue", 0.5):  # three crashes at one checkpoint would fail the run
+        if not self._crashes and self._uses(
+            "overdue", 0.5
+        ):  # three crashes at one checkpoint would fail the run
             self._crashes = MAX_CRASHES
             return [{"kind": "overdue", "at": at} for at in (rng.randrange(60), 0, 0)]
         count = min(rng.choice([0, 0, 0, 1, 1, 2]), MAX_CRASHES - self._crashes)
         self._crashes += count
         kinds = rng.choices(["kill", "kill", "pause", "expire", "drain", "drain", "drain"], k=count)
-        overlaps = ["enqueue", "reject", "snoop", "other", "repeat" if request_kind == "continue" else "enqueue"]
+        overlaps = [
+            "enqueue",
+            "reject",
+            "snoop",
+            "other",
+            "repeat" if request_kind == "continue" else "enqueue",
+        ]
         kinds += rng.choices(overlaps, k=rng.choice([0, 0, 0, 1, 2]))
         rng.shuffle(kinds)
         if "pause" in kinds and rng.random() < 0.5:

@@ -106,19 +106,27 @@ def caller() -> str:
 
 def about(messages: Sequence[BaseMessage]) -> str:
     """Return the text of the user's newest message."""
-    return next((message.text for message in reversed(messages) if message.text.startswith("about ")), "")
+    return next(
+        (message.text for message in reversed(messages) if message.text.startswith("about ")), ""
+    )
 
 
 def recalled(items: Sequence[Item | None], messages: Sequence[BaseMessage]) -> AIMessage:
     """Describe the memories of other turns. A node that repeats must not see what its first attempt has stored."""
     earlier = [item for item in items if item and not item.key.endswith(about(messages))]
-    return AIMessage(f"<recalls {sorted((item.namespace, item.key, item.value['event']) for item in earlier)}>")
+    return AIMessage(
+        f"<recalls {sorted((item.namespace, item.key, item.value['event']) for item in earlier)}>"
+    )
 
 
 def summary(messages: Sequence[BaseMessage]) -> list[BaseMessage]:
     """Return an update that replaces a conversation by a summary and the user's newest message."""
     kept = [message for message in messages if message.text == about(messages)]
-    return [RemoveMessage(REMOVE_ALL_MESSAGES), AIMessage(f"<summary of {len(messages)} messages>"), *kept]
+    return [
+        RemoveMessage(REMOVE_ALL_MESSAGES),
+        AIMessage(f"<summary of {len(messages)} messages>"),
+        *kept,
+    ]
 
 
 def budget_of(number: int) -> int | str:
@@ -132,14 +140,21 @@ def embed(texts: list[str]) -> list[list[float]]:
 def configured(graph: Any, config: Any) -> Any:
     """Record a factory's arguments in a tag of its graph, which each call reports."""
     given = config["configurable"]
-    return graph.with_config(tags=[f"built for {given.get('langgraph_auth_user_id')} with {given.get('model')}"])
+    return graph.with_config(
+        tags=[f"built for {given.get('langgraph_auth_user_id')} with {given.get('model')}"]
+    )
 
 
 async def titles() -> list[str]:
     """Return the titles of the threads that the server's own client can find."""
     if known := get_config()["configurable"].get(TITLES):
         return known
-    return sorted({thread["metadata"]["title"] for thread in await get_client().threads.search(select=["metadata"])})
+    return sorted(
+        {
+            thread["metadata"]["title"]
+            for thread in await get_client().threads.search(select=["metadata"])
+        }
+    )
 
 
 @task
@@ -153,7 +168,13 @@ async def areport_task(name: str, messages: Sequence[BaseMessage]) -> int:
 
 
 def _echo(state: MessagesState) -> dict[str, Any]:
-    return {"messages": [AIMessage(" ".join(message.text for message in state["messages"] if message.type == "human"))]}
+    return {
+        "messages": [
+            AIMessage(
+                " ".join(message.text for message in state["messages"] if message.type == "human")
+            )
+        ]
+    }
 
 
 echo = StateGraph(MessagesState).add_node("echo", _echo).add_edge(START, "echo").compile()

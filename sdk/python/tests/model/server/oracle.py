@@ -19,16 +19,28 @@ from model.server.programs import kinds_of
 from model.server.states import ThreadView, questions_of, view_of
 from model.server.turns import Turn
 
-ERRORS = ("", "Outage", "Halt", "GraphRecursionError", "ValidationError")  # any other error is a mistake of the generator
+ERRORS = (
+    "",
+    "Outage",
+    "Halt",
+    "GraphRecursionError",
+    "ValidationError",
+)  # any other error is a mistake of the generator
 
 
 @dataclass
 class Knowledge:
     """What the oracle knows about a thread, besides its state in plain LangGraph."""
 
-    used: set[str] = field(default_factory=set)  # the ids of questions whose answer a failed run has stored
-    breakpoints: set[str] = field(default_factory=set)  # the ids of the checkpoints at which runs have stopped
-    repair: Snapshot | None = None  # the thread without its last step, whose result the state will reject
+    used: set[str] = field(
+        default_factory=set
+    )  # the ids of questions whose answer a failed run has stored
+    breakpoints: set[str] = field(
+        default_factory=set
+    )  # the ids of the checkpoints at which runs have stopped
+    repair: Snapshot | None = (
+        None  # the thread without its last step, whose result the state will reject
+    )
     needs_message: bool = False  # plain LangGraph cannot end a run as the server has, so only a message makes them equal again
     has_extra_steps: bool = False  # the server has added checkpoints to drop a step
 
@@ -68,18 +80,28 @@ class Oracle:
         if event["kind"] == "continue" and not self._adapt_continue(request, view):
             return None
         if event["kind"] == "regenerate":
-            origins = [text for text, key in self.plain.origins().items() if "at_breakpoint" not in event or self._is_passed(key)]
+            origins = [
+                text
+                for text, key in self.plain.origins().items()
+                if "at_breakpoint" not in event or self._is_passed(key)
+            ]
             if not origins:
                 return None
             request["origin"] = origins[event["back"] % len(origins)]
         if event["kind"] == "invalid" and not self._validates():
             return None
         if request.pop("spoil", False) and self._validates():
-            names = [part["name"] for part in walk(self._plan["graph"]) if part["kind"] == "estimate"]
+            names = [
+                part["name"] for part in walk(self._plan["graph"]) if part["kind"] == "estimate"
+            ]
             request |= {"spoil": names[0]} if names else {}
-        has_options = request.keys() & {"before", "after"} or request.get("durability", "sync") != "sync"
+        has_options = (
+            request.keys() & {"before", "after"} or request.get("durability", "sync") != "sync"
+        )
         if has_options or (event["kind"] in ("message", "invalid") and view.questions):
-            request.pop("protocol", None)  # the thread protocol lacks those options, and takes that message as an answer
+            request.pop(
+                "protocol", None
+            )  # the thread protocol lacks those options, and takes that message as an answer
         return request
 
     def _is_passed(self, checkpoint_id: str) -> bool:
@@ -89,17 +111,25 @@ class Oracle:
 
     def _validates(self) -> bool:
         """Report whether the root graph has a Pydantic state."""
-        return self._plan.get("state") == "pydantic" and [block["kind"] for block in self._plan["graph"]] != ["agent"]
+        return self._plan.get("state") == "pydantic" and [
+            block["kind"] for block in self._plan["graph"]
+        ] != ["agent"]
 
     def _adapt_continue(self, request: Part, view: ThreadView) -> bool:
         questions = questions_of(self.plain.state())
         if not (view.next or questions):
             return False
-        if not questions or self.known.used.intersection(questions):  # LangGraph ignores another answer to a failed node
+        if not questions or self.known.used.intersection(
+            questions
+        ):  # LangGraph ignores another answer to a failed node
             request["without_answer"] = True
             request.pop("pinned", None)  # with a checkpoint, this request would regenerate
-        if self._is_parallel and any(fault["kind"] == "repeat" for fault in request.get("faults", [])):
-            request["by_id"] = True  # a plain answer would belong to the new question of another branch
+        if self._is_parallel and any(
+            fault["kind"] == "repeat" for fault in request.get("faults", [])
+        ):
+            request["by_id"] = (
+                True  # a plain answer would belong to the new question of another branch
+            )
         only = view.questions[0] if len(questions) == 1 and "without_answer" not in request else ""
         if request.pop("waived", False) and only.startswith("rule"):
             request["waived"] = only.removesuffix("?")
@@ -109,10 +139,14 @@ class Oracle:
         """Perform a run in plain LangGraph."""
         if self.known.repair:
             self.plain.load(self.known.repair)
-        answered = set(questions_of(self.plain.state())) if turn.request["kind"] == "continue" else set()
+        answered = (
+            set(questions_of(self.plain.state())) if turn.request["kind"] == "continue" else set()
+        )
         before, turn.is_rejected = self.plain.save() if "spoil" in turn.request else None, False
         self._perform(turn)
-        known = self.known = Knowledge(self.known.used, self.known.breakpoints, has_extra_steps=self.known.has_extra_steps)
+        known = self.known = Knowledge(
+            self.known.used, self.known.breakpoints, has_extra_steps=self.known.has_extra_steps
+        )
         if before and any(call["name"] == turn.request["spoil"] for call in turn.expected.calls):
             self._reject_result(turn, before)
         known.needs_message |= turn.expected.outcome["error"] == "Halt"
@@ -124,7 +158,9 @@ class Oracle:
 
     def _perform(self, turn: Turn) -> None:
         turn.expected = Run()
-        if "origin" in turn.request and self._is_passed(origin := self.plain.origins()[turn.request["origin"]]):
+        if "origin" in turn.request and self._is_passed(
+            origin := self.plain.origins()[turn.request["origin"]]
+        ):
             self.plain.go_back(origin)  # a breakpoint asks again, as an interrupt does
             turn.expected.outcome = {"error": "", "trace": ""}
             return
@@ -161,12 +197,18 @@ class Oracle:
         """
         state, before = self.plain.state(), self.plain.save()
         questions = questions_of(state)
-        tasks = [task for task in state["tasks"] if task["checkpoint"] and task["interrupts"] and not task["error"]]
+        tasks = [
+            task
+            for task in state["tasks"]
+            if task["checkpoint"] and task["interrupts"] and not task["error"]
+        ]
         if not len(state["tasks"]) == len(tasks) == len(questions) == 1:
             return False
         self.plain.update(values, tasks[0]["checkpoint"]["checkpoint_ns"])
         edited, asked = self.plain.save(), []
-        for _ in range(2):  # an id that differs between two runs shows that other nodes have run before the question
+        for _ in range(
+            2
+        ):  # an id that differs between two runs shows that other nodes have run before the question
             self.plain.load(edited)
             self.plain.perform({**probe.request, "without_answer": True})
             asked.append(questions_of(self.plain.state()))

@@ -49,13 +49,21 @@ class Plain:
         self._graph = module.build(self._saver).copy({"store": self.store})
 
     def items(self) -> Items:
-        return {(item.namespace, item.key): item.value for item in self.store.search((), limit=MAX_ITEMS)}
+        return {
+            (item.namespace, item.key): item.value
+            for item in self.store.search((), limit=MAX_ITEMS)
+        }
 
     def save(self) -> Snapshot:
-        return Snapshot(copy.deepcopy((self._saver.storage, self._saver.writes, self._saver.blobs)), self.items())
+        return Snapshot(
+            copy.deepcopy((self._saver.storage, self._saver.writes, self._saver.blobs)),
+            self.items(),
+        )
 
     def load(self, snapshot: Snapshot) -> None:
-        self._saver.storage, self._saver.writes, self._saver.blobs = copy.deepcopy(snapshot.checkpoints)
+        self._saver.storage, self._saver.writes, self._saver.blobs = copy.deepcopy(
+            snapshot.checkpoints
+        )
         for namespace, key in self.items():
             self.store.delete(namespace, key)
         for (namespace, key), value in snapshot.items.items():
@@ -71,11 +79,15 @@ class Plain:
         """Report whether a checkpoint is one of some earlier checkpoints, or only edits lead to it from one of them."""
         state = self._graph.get_state(self._config(checkpoint_id=checkpoint_id))
         parent = state.metadata["source"] == "update" and state.parent_config
-        return checkpoint_id in earlier or bool(parent and self.follows_by_edits(parent["configurable"]["checkpoint_id"], earlier))
+        return checkpoint_id in earlier or bool(
+            parent and self.follows_by_edits(parent["configurable"]["checkpoint_id"], earlier)
+        )
 
     def go_back(self, checkpoint_id: str) -> None:
         """Make a copy of a checkpoint the newest one."""
-        self._graph.update_state(self._config(checkpoint_id=checkpoint_id, checkpoint_ns=""), None, "__copy__")
+        self._graph.update_state(
+            self._config(checkpoint_id=checkpoint_id, checkpoint_ns=""), None, "__copy__"
+        )
 
     def update(self, values: Part, namespace: str) -> None:
         self._graph.update_state(self._config(checkpoint_ns=namespace), values)
@@ -100,14 +112,24 @@ class Plain:
         elif request["kind"] == "regenerate":
             config["configurable"]["checkpoint_id"] = self.origins()[request["origin"]]
         elif questions and "without_answer" not in request:
-            given = Command(resume=answers_to(questions, request))  # LangGraph gives an answer without an id to later questions too
+            given = Command(
+                resume=answers_to(questions, request)
+            )  # LangGraph gives an answer without an id to later questions too
         if "pinned" in request and (key := self.state()["checkpoint"].get("checkpoint_id")):
             config["configurable"]["checkpoint_id"] = key
         options = {key: request[key] for key in ("context", "durability")}
-        options |= {f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)}
+        options |= {
+            f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)
+        }
         graph = kit.configured(self._graph, config) if "factory" in self._plan else self._graph
-        if "events" in request.get("modes", []):  # this call has LangChain's defaults for the config
-            wait(_with_all_tasks(_exhaust(graph.astream_events(given, config, version="v2", **options))))
+        if "events" in request.get(
+            "modes", []
+        ):  # this call has LangChain's defaults for the config
+            wait(
+                _with_all_tasks(
+                    _exhaust(graph.astream_events(given, config, version="v2", **options))
+                )
+            )
         elif "async" in self._plan:
             wait(_with_all_tasks(graph.ainvoke(given, config, **options)))
         else:
@@ -131,7 +153,10 @@ async def _with_all_tasks(run: Any) -> None:
 
 
 def _as_json(state: StateSnapshot) -> Part:
-    messages = [{"type": message.type, "content": message.text} for message in state.values.get("messages", [])]
+    messages = [
+        {"type": message.type, "content": message.text}
+        for message in state.values.get("messages", [])
+    ]
     tasks = [
         {
             "name": task.name,
@@ -142,5 +167,10 @@ def _as_json(state: StateSnapshot) -> Part:
         }
         for task in state.tasks
     ]
-    fields = {"next": state.next, "tasks": tasks, "metadata": state.metadata or {}, "checkpoint": state.config["configurable"]}
+    fields = {
+        "next": state.next,
+        "tasks": tasks,
+        "metadata": state.metadata or {},
+        "checkpoint": state.config["configurable"],
+    }
     return {"values": {**state.values, "messages": messages}, **fields}

@@ -46,7 +46,9 @@ class Player:
         self._plan, self._stage, self._clock = plan, stage, itertools.count()
         faults = [fault["kind"] for event in plan["events"] for fault in event.get("faults", [])]
         size = 2 + sum(kind in CRASHES for kind in faults) + ("key" in plan)
-        self._deployment = Deployment(stage, size, ["--grace", GRACE] if "overdue" in faults else [])
+        self._deployment = Deployment(
+            stage, size, ["--grace", GRACE] if "overdue" in faults else []
+        )
         self._is_isolated = plan.get("handlers") != "none"
         self._conversations: dict[str, Conversation] = {}  # by the name of their user
         self._turns: dict[str, Turn] = {}  # by the number in their context
@@ -72,7 +74,9 @@ class Player:
                 self._restore()
             else:
                 conversation.play(event)
-            if self._archive and not self._loaders:  # a run that is open in the archive ends again as it has now
+            if (
+                self._archive and not self._loaders
+            ):  # a run that is open in the archive ends again as it has now
                 self._loaders = [each.save() for each in self._conversations.values()]
 
     def close(self) -> None:
@@ -89,7 +93,11 @@ class Player:
             stage.hold(lambda: server.inbox)
             return server.inbox.pop()
         if not (turn := self._turns.get((message["config"]["context"] or {}).get("user"))):
-            raise Violation(Invariant.TRANSPARENCY, "config", f"{message['name']} lacks the context of its request")
+            raise Violation(
+                Invariant.TRANSPARENCY,
+                "config",
+                f"{message['name']} lacks the context of its request",
+            )
         if not server:
             return turn.respond_to_reference(message)
         if server not in turn.former:
@@ -99,7 +107,9 @@ class Player:
         faults = self._conversations[turn.request["user"]].faults
         if faults and faults.turn is turn:
             faults.hold(server, message)
-        if server in turn.former:  # a former worker may finish its step, but must save and stream nothing
+        if (
+            server in turn.former
+        ):  # a former worker may finish its step, but must save and stream nothing
             stage.hold(lambda: server not in deployment.paused)
             return {"number": STALE, "failure": ""}
         message["ended"] = next(self._clock)
@@ -108,7 +118,13 @@ class Player:
     def new_turn(self, event: Part, user: User) -> Turn:
         """Number a request, and put its user's secret into its text."""
         number = len(self._turns) + 1
-        request = {"durability": "sync", **event, "user": user.name, "number": number, "context": {"user": str(number)}}
+        request = {
+            "durability": "sync",
+            **event,
+            "user": user.name,
+            "number": number,
+            "context": {"user": str(number)},
+        }
         request["topic"] = f"{event.get('topic', 'money')}-{user.secret}"
         return self._turns.setdefault(str(number), Turn(request))
 
@@ -123,11 +139,15 @@ class Player:
             self._snoop(self._conversations[user.name])
 
     def _other(self, user: User) -> Conversation:
-        return next(conversation for name, conversation in self._conversations.items() if name != user.name)
+        return next(
+            conversation for name, conversation in self._conversations.items() if name != user.name
+        )
 
     def _snoop(self, victim: Conversation) -> None:
         run_id = victim.turns[-1].run_id if victim.turns else ""
-        privacy.snoop_on_thread(self._plan, self._other(victim.remote.user).remote.user, victim.remote.id, run_id)
+        privacy.snoop_on_thread(
+            self._plan, self._other(victim.remote.user).remote.user, victim.remote.id, run_id
+        )
 
     def _back_up(self) -> None:
         self._stage.note("backup")
@@ -157,8 +177,16 @@ class Player:
         """Check the warning about shared threads, and the refusal of a key with which the server would encrypt nothing."""
         log = next(iter(self._deployment.ports)).output()
         if bool(re.search(r"\bshare\b.* threads", log)) == self._is_isolated:
-            raise Violation(Invariant.ISOLATION, "warning", f"the log must warn if and only if users share threads:\n{log[:1500]}")
+            raise Violation(
+                Invariant.ISOLATION,
+                "warning",
+                f"the log must warn if and only if users share threads:\n{log[:1500]}",
+            )
         if "key" in self._plan:
             server = self._deployment.launch(**{KEY: "0123456789abcdef"})
             if not server.code or KEY not in server.output():
-                raise Violation(Invariant.ISOLATION, "key", f"the server does not refuse {KEY}:\n{server.output()[-1500:]}")
+                raise Violation(
+                    Invariant.ISOLATION,
+                    "key",
+                    f"the server does not refuse {KEY}:\n{server.output()[-1500:]}",
+                )

@@ -43,10 +43,15 @@ def snoop_on_the_rest(plan: Plan, snooper: User, owner: User) -> None:
     thread, metadata = f"/threads/{run['thread_id']}", {"metadata": {"title": owner.secret}}
     owner.call(f"{thread}/runs/{run['run_id']}/join")
     owner.call(thread, metadata, method="PATCH")
-    assistant_id = owner.call("/assistants", {"graph_id": "echo", "context": {"key": owner.secret}})["assistant_id"]
+    assistant_id = owner.call(
+        "/assistants", {"graph_id": "echo", "context": {"key": owner.secret}}
+    )["assistant_id"]
     assistant = f"/assistants/{assistant_id}"
     requests: list[Request] = [
-        *(("GET", path, None) for path in (thread, assistant, f"{assistant}/graph", f"{assistant}/schemas")),
+        *(
+            ("GET", path, None)
+            for path in (thread, assistant, f"{assistant}/graph", f"{assistant}/schemas")
+        ),
         *((method, assistant, {}) for method in ("PATCH", "DELETE")),
         ("POST", f"{assistant}/versions", {}),
         ("POST", f"{assistant}/latest", {"version": 1}),
@@ -66,21 +71,39 @@ def snoop_on_the_rest(plan: Plan, snooper: User, owner: User) -> None:
 
 def check_routes(plan: Plan, user: User, thread_id: str) -> None:
     """Check the project's own routes, which call the server in the lifespan and for the user."""
-    if "lifespan" in plan and (graphs := user.call("/own/graphs", check="route")) != ["chat", "echo"]:
-        raise Violation(Invariant.TURNS, "lifespan", f"the client in the lifespan has found {graphs}")
+    if "lifespan" in plan and (graphs := user.call("/own/graphs", check="route")) != [
+        "chat",
+        "echo",
+    ]:
+        raise Violation(
+            Invariant.TURNS, "lifespan", f"the client in the lifespan has found {graphs}"
+        )
     if "routes" in plan and thread_id not in json.dumps(user.call("/own/threads", check="route")):
-        raise Violation(Invariant.TURNS, "route", f"the client in a route does not find the thread of {user.name}")
+        raise Violation(
+            Invariant.TURNS,
+            "route",
+            f"the client in a route does not find the thread of {user.name}",
+        )
 
 
 def _expect_refusals(snooper: User, requests: list[Request]) -> None:
     for method, path, body in requests:
-        status = snooper.send(method, path, body, may_stream_forever=path.endswith(("/stream", "/events", "/join", "/wait"))).status
+        status = snooper.send(
+            method,
+            path,
+            body,
+            may_stream_forever=path.endswith(("/stream", "/events", "/join", "/wait")),
+        ).status
         _expect_refusal(snooper, status, method, path)
 
 
 def _expect_refusal(snooper: User, status: int, method: str, path: str) -> None:
     if status not in REFUSALS:
-        raise Violation(Invariant.ISOLATION, "access", f"{method} {path} returns {status} to {snooper.name}, who does not own it")
+        raise Violation(
+            Invariant.ISOLATION,
+            "access",
+            f"{method} {path} returns {status} to {snooper.name}, who does not own it",
+        )
 
 
 def _thread_requests(thread_id: str, run_id: str) -> Iterator[Request]:
@@ -105,8 +128,16 @@ def _thread_requests(thread_id: str, run_id: str) -> Iterator[Request]:
 
 def _run_requests(thread_id: str) -> Iterator[Request]:
     for path in ("/runs", "/runs/wait", "/runs/stream"):
-        yield "POST", f"/threads/{thread_id}{path}", {**_said("hello"), "if_not_exists": "create", "multitask_strategy": "rollback"}
-    yield "POST", f"/threads/{thread_id}/commands", {"id": 1, "method": "run.start", "params": _said("hello")}
+        yield (
+            "POST",
+            f"/threads/{thread_id}{path}",
+            {**_said("hello"), "if_not_exists": "create", "multitask_strategy": "rollback"},
+        )
+    yield (
+        "POST",
+        f"/threads/{thread_id}/commands",
+        {"id": 1, "method": "run.start", "params": _said("hello")},
+    )
 
 
 def _store_requests(owner: User) -> Iterator[Request]:

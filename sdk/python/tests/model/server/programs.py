@@ -15,7 +15,12 @@ from model.graphs.grammar import Part, walk
 
 CONCURRENT = ("parallel", "gather")
 # The actions that each feature adds to any node, and those that it adds only to the root graph's sequential nodes.
-ACTIONS = {"ask": ["ask"], "form": ["form"], "store": ["recall", "batch", "browse"], "client": ["client"]}
+ACTIONS = {
+    "ask": ["ask"],
+    "form": ["form"],
+    "store": ["recall", "batch", "browse"],
+    "client": ["client"],
+}
 ACTIONS |= {"tasks": ["task", "thread", "progress"], "functional": ["workflow"]}
 ROOT_ACTIONS = {"notes": ["note", "note", "overwrite", "summarize"], "untracked": ["count"]}
 QUESTIONS = ("ask", "form", "rule", "approval")
@@ -58,24 +63,39 @@ class Programs(grammar.Generator):
 
     def failure(self, key: str, plan: Part) -> Part:
         """Return the option that makes the world fail a call, if the graph has a call that runs alone."""
-        kinds = ("node",) if key == "exit" else ("node", "say")  # LangChain replaces a model's SystemExit with an Exception
+        kinds = (
+            ("node",) if key == "exit" else ("node", "say")
+        )  # LangChain replaces a model's SystemExit with an Exception
         names = [part["name"] for part in sequential(plan["graph"]) if part["kind"] in kinds]
         return {key: self._rng.choice(names)} if names else {}
 
     def _characteristic_blocks(self) -> Iterator[Part]:
         """Yield one block for each feature, because a small random graph often lacks it."""
-        for feature, kinds in {"ask": ["ask"], "form": ["form"], "waiver": ["rule"], "store": ["remember", "recall"]}.items():
+        for feature, kinds in {
+            "ask": ["ask"],
+            "form": ["form"],
+            "waiver": ["rule"],
+            "store": ["remember", "recall"],
+        }.items():
             if self._uses(feature):
                 yield self._part("node", body=[self._part(kind) for kind in kinds])
         if self._uses("untracked"):
-            yield from (self._part("node", body=[self._part("say"), self._part("count")]) for _ in range(2))
+            yield from (
+                self._part("node", body=[self._part("say"), self._part("count")]) for _ in range(2)
+            )
         if self._uses("catch"):
             yield self._part("node", body=[self._catch(0, is_parallel=False)])
         if self._uses("subagent"):
             yield self._agent()
         if self._uses("inner-edit"):
             questions = [self._part("ask") for _ in range(1 + ("ask" in self._features))]
-            yield self._part("subgraph", body=[self._part("node", body=[self._part("say")]), self._part("node", body=questions)])
+            yield self._part(
+                "subgraph",
+                body=[
+                    self._part("node", body=[self._part("say")]),
+                    self._part("node", body=questions),
+                ],
+            )
         if self._uses("validation"):
             yield self._part("node", body=[self._part("say"), self._part("estimate")])
 
@@ -98,21 +118,35 @@ class Programs(grammar.Generator):
         if block["kind"] != "node":
             return block
         choices = ACTIONS | (ROOT_ACTIONS if not depth else {})
-        actions = [self._part(rng.choice(kinds)) for feature, kinds in choices.items() if self._uses(feature, 0.4)]
-        if not is_parallel and self._uses("store", 0.4):  # a cancellation must not race with a write
+        actions = [
+            self._part(rng.choice(kinds))
+            for feature, kinds in choices.items()
+            if self._uses(feature, 0.4)
+        ]
+        if not is_parallel and self._uses(
+            "store", 0.4
+        ):  # a cancellation must not race with a write
             actions.append(self._part("remember"))
         if depth < 2 and self._uses("catch", 0.25):
             actions.append(self._catch(depth, is_parallel=is_parallel))
         if depth < 2 and self._uses("gather", 0.5):
             actions.append(self._gather())
-        if depth < 2 and self._uses("unsaved", 0.6):  # a takeover repeats all of its steps, so it has only one
-            actions.append(self._part("unsaved", body=[self._part("node", body=[self._part("say")])]))
+        if depth < 2 and self._uses(
+            "unsaved", 0.6
+        ):  # a takeover repeats all of its steps, so it has only one
+            actions.append(
+                self._part("unsaved", body=[self._part("node", body=[self._part("say")])])
+            )
         if depth < 2 and self._uses("watch", 0.5):
             actions.append(self._part("watch", body=self._blocks(2, 2, is_parallel=is_parallel)))
         for action in actions:
             block["body"].insert(rng.randint(0, len(block["body"])), action)
-        if any(action["kind"] == "summarize" for action in actions):  # the other actions refer to the removed messages
-            block["body"] = [action for action in block["body"] if action["kind"] not in ("replace", "remove")]
+        if any(
+            action["kind"] == "summarize" for action in actions
+        ):  # the other actions refer to the removed messages
+            block["body"] = [
+                action for action in block["body"] if action["kind"] not in ("replace", "remove")
+            ]
         return block
 
     def _catch(self, depth: int, *, is_parallel: bool) -> Part:
@@ -122,7 +156,12 @@ class Programs(grammar.Generator):
 
     def _gather(self) -> Part:
         with self._without("ask", "form", "agent"):
-            return self._part("gather", body=[self._part("call", body=self._blocks(2, 2, is_parallel=True)) for _ in range(2)])
+            return self._part(
+                "gather",
+                body=[
+                    self._part("call", body=self._blocks(2, 2, is_parallel=True)) for _ in range(2)
+                ],
+            )
 
     def _agent(self) -> Part:
         block = super()._agent()
@@ -130,7 +169,9 @@ class Programs(grammar.Generator):
             with self._without("subagent", "form"):
                 block["body"].append(self._part("subagent", body=self._blocks(2, 1)))
             block["tool"] = True
-        block["body"] += [self._part(kind) for kind in ("errors", "trim", "limit") if self._rng.random() < 0.3]
+        block["body"] += [
+            self._part(kind) for kind in ("errors", "trim", "limit") if self._rng.random() < 0.3
+        ]
         return block | ({"direct": True} if self._rng.random() < 0.15 else {})
 
 

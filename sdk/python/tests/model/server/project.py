@@ -15,7 +15,10 @@ USERS = {
     "": ("name", "ctx.user.identity"),
     "dict": ('{"identity": name, "permissions": ["chat"], "token": token}', 'ctx.user["identity"]'),
     "object": ("SimpleNamespace(identity=name, email=f'{token}@example.com')", "ctx.user.identity"),
-    "organisation": ('{"identity": name, "organisation": ObjectId(f"firm of {name}")}', 'str(ctx.user["organisation"])'),
+    "organisation": (
+        '{"identity": name, "organisation": ObjectId(f"firm of {name}")}',
+        'str(ctx.user["organisation"])',
+    ),
 }
 OWN = """
 async def own(ctx, value):
@@ -110,7 +113,9 @@ app.add_middleware(BaseHTTPMiddleware, lambda request, call_next: call_next(requ
 def sources(plan: Plan) -> dict[str, str]:
     """Return the text of each file."""
     files = {"app.py": Module(plan).render(plan["graph"]), "auth.py": _auth(plan)}
-    config: dict[str, object] = {"graphs": {"chat": "./app.py:graph", "echo": "model.server.kit:echo"}}
+    config: dict[str, object] = {
+        "graphs": {"chat": "./app.py:graph", "echo": "model.server.kit:echo"}
+    }
     config["auth"] = {"path": "./auth.py:auth"}
     if "routes" in plan or "lifespan" in plan:
         files["routes.py"] = ROUTES
@@ -125,5 +130,7 @@ def _auth(plan: Plan) -> str:
     user, owner = USERS[plan.get("identity", "")]
     parts = [AUTH.format(user=user), HANDLERS[plan.get("handlers", "")].replace("OWNER", owner)]
     if "store_handler" in plan:
-        parts.append(f"@auth.on.store\nasync def items(ctx, value):\n    {STORE_HANDLERS[plan['store_handler']]}\n")
+        parts.append(
+            f"@auth.on.store\nasync def items(ctx, value):\n    {STORE_HANDLERS[plan['store_handler']]}\n"
+        )
     return "\n\n".join(filter(None, parts))

@@ -20,7 +20,10 @@ from model.invariants import Invariant, Violation
 from model.server.states import messages_of, text_of
 from model.server.users import User
 
-SILENCE, RETRY = 15, 0.05  # seconds before a reader leaves a process without heartbeats, and before it reconnects
+SILENCE, RETRY = (
+    15,
+    0.05,
+)  # seconds before a reader leaves a process without heartbeats, and before it reconnects
 CHANNELS = ["values", "messages", "lifecycle", "input"]
 STALE = 9999  # the world's response to a paused worker, which a model includes in its text
 
@@ -32,7 +35,9 @@ class Reader(threading.Thread):
         super().__init__(daemon=True)
         self._user, self._path, self._run_id = user, f"/threads/{thread}", run_id
         self._subscribes, self._seq = since is not None, since or 0
-        self._events = collections.defaultdict[str, list](list)  # the data of the root graph's events, by their names
+        self._events = collections.defaultdict[str, list](
+            list
+        )  # the data of the root graph's events, by their names
         self._received = bytearray()
         self._connection, self._has_ended = user.deployment.connection(), threading.Event()
         self.start()
@@ -40,7 +45,10 @@ class Reader(threading.Thread):
     def run(self) -> None:
         while not self._has_ended.wait(RETRY):
             self._connection = self._user.deployment.connection(SILENCE)
-            with contextlib.closing(self._connection), contextlib.suppress(OSError, http.client.HTTPException):
+            with (
+                contextlib.closing(self._connection),
+                contextlib.suppress(OSError, http.client.HTTPException),
+            ):
                 self._read()
                 return
 
@@ -57,15 +65,21 @@ class Reader(threading.Thread):
 
     def inspect(self) -> None:
         """Search all received bytes for the other user's secret."""
-        self._user.inspect(f"the stream of run {self._run_id}", self._received.decode(errors="replace"))
+        self._user.inspect(
+            f"the stream of run {self._run_id}", self._received.decode(errors="replace")
+        )
 
     def _read(self) -> None:
         if self._subscribes:
             body = json.dumps({"channels": CHANNELS, "since": self._seq})
-            self._connection.request("POST", f"{self._path}/stream/events", body, self._user.headers)
+            self._connection.request(
+                "POST", f"{self._path}/stream/events", body, self._user.headers
+            )
         else:
             headers = {**self._user.headers, "Last-Event-ID": str(self._seq)}
-            self._connection.request("GET", f"{self._path}/runs/{self._run_id}/stream", headers=headers)
+            self._connection.request(
+                "GET", f"{self._path}/runs/{self._run_id}/stream", headers=headers
+            )
         response, rest = self._connection.getresponse(), b""
         if response.status == http.HTTPStatus.SERVICE_UNAVAILABLE:
             raise ConnectionError
@@ -95,24 +109,50 @@ class Reader(threading.Thread):
 
         events, is_complete = self._events, not (view.next or view.questions or has_failed)
         states = [values["messages"] for values in events["values"] if "messages" in values]
-        errors = events["error"] + [each for each in events["lifecycle"] if each["event"] == "failed"]
+        errors = events["error"] + [
+            each for each in events["lifecycle"] if each["event"] == "failed"
+        ]
         require(len(errors) == has_failed, "errors", f"the reader has the errors {errors}")
-        require(f"event {STALE}" not in str(events), "stale", "the reader has the text of a former worker")
-        public = {name: data for name, data in events.items() if not name.startswith("events")}  # that mode ignores nostream
-        require("pii" in kinds or SECRET not in str(public), "private", "the reader has the text of a private model")
-        if is_complete or not (has_failed or "parallel" in kinds):  # a state includes the finished tasks of an open step
+        require(
+            f"event {STALE}" not in str(events),
+            "stale",
+            "the reader has the text of a former worker",
+        )
+        public = {
+            name: data for name, data in events.items() if not name.startswith("events")
+        }  # that mode ignores nostream
+        require(
+            "pii" in kinds or SECRET not in str(public),
+            "private",
+            "the reader has the text of a private model",
+        )
+        if is_complete or not (
+            has_failed or "parallel" in kinds
+        ):  # a state includes the finished tasks of an open step
             shown = messages_of({"messages": states[-1]}) if states else []
             require(shown == view.messages, "text", f"the reader shows {shown}")
         if not self._subscribes:
-            tokens = collections.Counter((each["id"], text_of(each)) for each, _ in events["messages"] if "Chunk" in each["type"])
+            tokens = collections.Counter(
+                (each["id"], text_of(each))
+                for each, _ in events["messages"]
+                if "Chunk" in each["type"]
+            )
             repeated = [text for (_, text), count in tokens.items() if text and count > 1]
             require(not repeated, "repeated", f"the reader has these tokens twice: {repeated}")
             return
         asked = sorted(str(each["value"]) for each in events["input.requested"])
-        require(has_failed or asked == view.questions, "questions", f"the reader has the questions {asked}")
+        require(
+            has_failed or asked == view.questions,
+            "questions",
+            f"the reader has the questions {asked}",
+        )
         discards_answers = {"draft", "flaky"}.intersection(kinds)  # even without a crash
         if (is_complete or has_failed) and not discards_answers:
             # The React hook keeps a streamed message until one state contains it and a later state does not.
-            started = {each["id"] for each in events["messages"] if each["event"] == "message-start"}
+            started = {
+                each["id"] for each in events["messages"] if each["event"] == "message-start"
+            }
             left = started - {message["id"] for state in states for message in state}
-            require(not left, "partial", f"the reader keeps {len(left)} messages that were never saved")
+            require(
+                not left, "partial", f"the reader keeps {len(left)} messages that were never saved"
+            )

@@ -36,7 +36,9 @@ class Remote:
         self.user, self._hawser, self._assistant = user, hawser, assistant
         self.id = user.call("/threads", {"metadata": {"title": user.secret}})["thread_id"]
 
-    def call(self, path: str, body: Part | None = None, status: int = 200, *, check: str = "status") -> Any:
+    def call(
+        self, path: str, body: Part | None = None, status: int = 200, *, check: str = "status"
+    ) -> Any:
         return self.user.call(f"/threads/{self.id}{path}", body, status, check=check)
 
     def state(self) -> Part:
@@ -58,11 +60,20 @@ class Remote:
     def heads(self) -> set[tuple[str, int]]:
         """Return the newest version of each agent with the thread's record or checkpoints."""
         names = (f"{prefix}/{self.id}" for prefix in ("langgraph", "server/threads"))
-        return {(agent.name, agent.head) for name in names for agent in self._hawser.agents(name) if agent.head}
+        return {
+            (agent.name, agent.head)
+            for name in names
+            for agent in self._hawser.agents(name)
+            if agent.head
+        }
 
     def encode(self, request: Part, strategy: str = "enqueue") -> tuple[str, Part]:
         """Return the path and the body that start a run."""
-        config = {key: copy.copy(request[key]) for key in ("configurable", "metadata", "recursion_limit") if key in request}
+        config = {
+            key: copy.copy(request[key])
+            for key in ("configurable", "metadata", "recursion_limit")
+            if key in request
+        }
         body = {"config": config, "context": request["context"], "multitask_strategy": strategy}
         checkpoint_id = self.page().checkpoint_id if "pinned" in request else None
         answers = {}
@@ -92,13 +103,26 @@ class Remote:
     def _in_protocol(self, request: Part, body: Part, answers: Part) -> tuple[str, Part]:
         if "protocol" in request and answers:
             responses = [{"interrupt_id": key, "response": value} for key, value in answers.items()]
-            return "/commands", {"id": 1, "method": "input.respond", "params": {**body, "responses": responses}}
+            return "/commands", {
+                "id": 1,
+                "method": "input.respond",
+                "params": {**body, "responses": responses},
+            }
         body = {**body, "assistant_id": self._assistant}
         if "protocol" in request:
             return "/commands", {"id": 1, "method": "run.start", "params": body}
-        body |= {"durability": request["durability"], "stream_mode": ["values", "messages-tuple", *request.get("modes", [])]}
+        body |= {
+            "durability": request["durability"],
+            "stream_mode": ["values", "messages-tuple", *request.get("modes", [])],
+        }
         body |= {"stream_subgraphs": True} if "modes" in request else {}
-        body |= {f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)}
+        body |= {
+            f"interrupt_{side}": request[side] for side in ("before", "after") if request.get(side)
+        }
         if answers:
-            body["command"] = {"resume": answers if len(answers) > 1 or "by_id" in request else next(iter(answers.values()))}
+            body["command"] = {
+                "resume": answers
+                if len(answers) > 1 or "by_id" in request
+                else next(iter(answers.values()))
+            }
         return "/runs", body

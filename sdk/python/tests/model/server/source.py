@@ -9,15 +9,33 @@ from model.graphs import source
 from model.graphs.grammar import Part
 from model.plans import Plan
 
-KIT = ["UNUSUAL", "Amount", "about", "budget_of", "caller", "configured", "recalled", "summary", "titles"]
-STATES = {"": "DictState", "delta": "DeltaState", "dataclass": "DataState", "pydantic": "ModelState"}
+KIT = [
+    "UNUSUAL",
+    "Amount",
+    "about",
+    "budget_of",
+    "caller",
+    "configured",
+    "recalled",
+    "summary",
+    "titles",
+]
+STATES = {
+    "": "DictState",
+    "delta": "DeltaState",
+    "dataclass": "DataState",
+    "pydantic": "ModelState",
+}
 CONTEXTS = {"": "Context", "dataclass": "DataContext", "pydantic": "ModelContext"}
 MIDDLEWARE_NAMES = ["ModelCallLimitMiddleware", "wrap_model_call", "wrap_tool_call"]
 IMPORTS = {
     **source.IMPORTS,
     "asyncio": ["gather", "to_thread"],
     "contextlib": ["asynccontextmanager"],
-    "langchain.agents.middleware": [*source.IMPORTS["langchain.agents.middleware"], *MIDDLEWARE_NAMES],
+    "langchain.agents.middleware": [
+        *source.IMPORTS["langchain.agents.middleware"],
+        *MIDDLEWARE_NAMES,
+    ],
     "langchain.tools": ["ToolRuntime", "tool"],
     "langchain_core.messages": [*source.IMPORTS["langchain_core.messages"], "ToolMessage"],
     "langchain_core.runnables": ["RunnableConfig"],
@@ -29,7 +47,14 @@ IMPORTS = {
     "langgraph.store.base": ["GetOp", "SearchOp"],
     "langgraph.types": [*source.IMPORTS["langgraph.types"], "Command", "Overwrite"],
     "langgraph_sdk.runtime": ["ServerRuntime"],
-    "model.server.kit": [*KIT, *STATES.values(), "DataContext", "ModelContext", "report_task", "areport_task"],
+    "model.server.kit": [
+        *KIT,
+        *STATES.values(),
+        "DataContext",
+        "ModelContext",
+        "report_task",
+        "areport_task",
+    ],
 }
 
 # As in the subject ``graphs``, "~" stands for "await " in an async graph, and "^" for the "a" of an async function's name.
@@ -43,7 +68,10 @@ ACTIONS = {
         'new += values["messages"]',
     ],
     "workflow": ['new.append(AIMessage(f"<{name} in event {{~{name}.^invoke(messages)}}>"))'],
-    "count": ['update["count"] = state.get("count", 0) + 1', "new.append(AIMessage(f\"<counts {{update['count']}}>\"))"],
+    "count": [
+        'update["count"] = state.get("count", 0) + 1',
+        "new.append(AIMessage(f\"<counts {{update['count']}}>\"))",
+    ],
     "catch": [
         "try:",
         '    new += (~{name}.^invoke({{"messages": messages}}))["messages"]',
@@ -55,7 +83,10 @@ ACTIONS = {
         'new.append(HumanMessage(f"pay {{amount}}"))',
         '~^report("{name}", [*messages, new[-1]])',
     ],
-    "rule": ['if ~^report("{name}", messages) != UNUSUAL:', '    new.append(HumanMessage(interrupt("{name}?")))'],
+    "rule": [
+        'if ~^report("{name}", messages) != UNUSUAL:',
+        '    new.append(HumanMessage(interrupt("{name}?")))',
+    ],
     "remember": [
         'number, store = ~^report("{name}", messages), get_store()',
         '~store.^put({memories}, key := f"{name} {{about(messages)}}", {{"event": number}})',
@@ -94,7 +125,10 @@ WRAPPERS = {
             '    return ToolMessage("the tool has failed", tool_call_id=request.tool_call["id"])',
         ],
     ),
-    "trim": ("@wrap_model_call\n", ["return ~handler(request.override(messages=request.messages[-6:]))"]),
+    "trim": (
+        "@wrap_model_call\n",
+        ["return ~handler(request.override(messages=request.messages[-6:]))"],
+    ),
 }
 FACTORIES = {
     "": "graph = build(None)",
@@ -122,14 +156,18 @@ class Module(source.Module):
     def __init__(self, plan: Plan) -> None:
         super().__init__(plan, {})
         self._is_async = "async" in plan
-        if self._is_async:  # the server runs every graph with astream, which LangChain refuses for a sync wrapper
+        if (
+            self._is_async
+        ):  # the server runs every graph with astream, which LangChain refuses for a sync wrapper
             self.middleware = self.middleware | dict.fromkeys(WRAPPERS, "{name}")
 
     def _exports(self) -> list[str]:
         return [FACTORIES[self._plan.get("factory", "")]]
 
     def _state_arguments(self) -> str:
-        schemas = ", input_schema=MessagesState, output_schema=MessagesState" * ("schemas" in self._plan)
+        schemas = ", input_schema=MessagesState, output_schema=MessagesState" * (
+            "schemas" in self._plan
+        )
         return STATES[self._plan.get("state", "")] + schemas
 
     def _context_argument(self) -> str:
@@ -145,7 +183,10 @@ class Module(source.Module):
         elif block["kind"] == "react":
             self._react(block["name"])
         elif block["kind"] == "handoff":
-            self._function(f"{block['name']}(state)", [f"return Command(graph=Command.PARENT, update=state, {block['to']})"])
+            self._function(
+                f"{block['name']}(state)",
+                [f"return Command(graph=Command.PARENT, update=state, {block['to']})"],
+            )
         elif block["kind"] == "subgraph" and "goto" in block:
             handoff = {"kind": "handoff", "name": f"{block['name']}_handoff", "to": goto}
             self._subgraph({**block, "body": [*block["body"], handoff]})
@@ -155,7 +196,10 @@ class Module(source.Module):
 
     def _node(self, block: Part, result: str) -> None:
         name = block["name"]
-        lines = ['messages, new, update = state["messages"], [], {}', f'~^report("{name}", messages)']
+        lines = [
+            'messages, new, update = state["messages"], [], {}',
+            f'~^report("{name}", messages)',
+        ]
         for action in block["body"]:
             lines += self._action(action)
         self._function(f"{name}(state)", [*lines, 'update["messages"] = new', f"return {result}"])
@@ -190,7 +234,9 @@ class Module(source.Module):
             self._subgraph(subgraph)
         calls = "".join(f'{each["name"]}.^invoke({{"messages": messages}}), ' for each in subgraphs)
         results = f"await gather({calls})" if self._is_async else f"[{calls}]"
-        return [f'new += [message for result in {results} for message in result["messages"][len(messages) :]]']
+        return [
+            f'new += [message for result in {results} for message in result["messages"][len(messages) :]]'
+        ]
 
     def _react(self, name: str) -> None:
         """Define an agent from a model's node and a ToolNode."""

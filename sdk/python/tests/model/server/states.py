@@ -22,7 +22,9 @@ class ThreadView(View):
 
 def text_of(message: Part) -> str:
     content = message["content"]
-    return content if isinstance(content, str) else "".join(block.get("text", "") for block in content)
+    return (
+        content if isinstance(content, str) else "".join(block.get("text", "") for block in content)
+    )
 
 
 def messages_of(values: Part) -> list[str]:
@@ -32,7 +34,12 @@ def messages_of(values: Part) -> list[str]:
 
 def questions_of(state: Part) -> dict[str, Any]:
     """Return the open questions by their ids. A task that has finished still lists its question."""
-    return {each["id"]: each["value"] for task in state["tasks"] if not task["result"] for each in task["interrupts"]}
+    return {
+        each["id"]: each["value"]
+        for task in state["tasks"]
+        if not task["result"]
+        for each in task["interrupts"]
+    }
 
 
 def view_of(state: Part) -> ThreadView:
@@ -44,7 +51,9 @@ def view_of(state: Part) -> ThreadView:
         next=sorted(state["next"]),
         questions=sorted(map(str, questions_of(state).values())),
         failed=sorted(task["name"] for task in state["tasks"] if task["error"]),
-        values={key: value for key, value in values.items() if key in ("notes", "budget") and value},
+        values={
+            key: value for key, value in values.items() if key in ("notes", "budget") and value
+        },
     )
 
 
@@ -55,7 +64,10 @@ def origins_of(history: Iterable[Part]) -> dict[str, str]:
         # LangGraph runs from a newest fork or update in place, so a crash would mix the writes of two runs.
         if state["next"] and (age or state["metadata"]["source"] not in ("fork", "update")):
             view = view_of(state)
-            found.setdefault(f"before {view.next} in lap {view.laps} with {view.messages}", state["checkpoint"]["checkpoint_id"])
+            found.setdefault(
+                f"before {view.next} in lap {view.laps} with {view.messages}",
+                state["checkpoint"]["checkpoint_id"],
+            )
     return found
 
 
@@ -69,4 +81,6 @@ def _answer(question: Any, request: Part) -> Any:
         return f"yes to {question} in event {request['number']}"
     if "form" in question:
         return {"amount": "five" if "wrong" in request else request["number"]}
-    return {"decisions": [{"type": "approve" if request["number"] % 3 else "reject"}]}  # for LangChain's middleware
+    return {
+        "decisions": [{"type": "approve" if request["number"] % 3 else "reject"}]
+    }  # for LangChain's middleware

@@ -29,8 +29,12 @@ class Turn:
     reader: Reader | None = None
     cancel: str = ""  # "interrupt" or "rollback"
     last_call: Key | None = None  # at which the run was cancelled
-    former: list[Server] = field(default_factory=list)  # the workers that were paused during the run
-    is_rejected: bool = False  # the state rejects the spoiled result, so the reference must not return that result
+    former: list[Server] = field(
+        default_factory=list
+    )  # the workers that were paused during the run
+    is_rejected: bool = (
+        False  # the state rejects the spoiled result, so the reference must not return that result
+    )
 
     @property
     def name(self) -> str:
@@ -44,11 +48,21 @@ class Turn:
     def respond_to_reference(self, call: Part) -> Part:
         """Record a call of the reference. The reference halts where the servers must end a run that LangGraph would not end."""
         self.expected.calls.append(call)
-        is_fatal = call["name"] == self.request.get("exit") or (self.is_rejected and call["name"] == self.request["spoil"])
-        return {"failure": "halt"} if is_fatal or key_of(call) == self.last_call else self._respond(self.expected, call)
+        is_fatal = call["name"] == self.request.get("exit") or (
+            self.is_rejected and call["name"] == self.request["spoil"]
+        )
+        return (
+            {"failure": "halt"}
+            if is_fatal or key_of(call) == self.last_call
+            else self._respond(self.expected, call)
+        )
 
     def respond_to_server(self, call: Part) -> Part:
-        return {"failure": "exit"} if call["name"] == self.request.get("exit") else self._respond(self.actual, call)
+        return (
+            {"failure": "exit"}
+            if call["name"] == self.request.get("exit")
+            else self._respond(self.actual, call)
+        )
 
     def _respond(self, run: Run, call: Part) -> Part:
         is_unusual = call["name"] in (self.request.get("spoil"), self.request.get("waived"))
@@ -59,21 +73,35 @@ def check_order(turns: list[Turn]) -> None:
     """Check that the runs of a thread, in the order of their admission, have not overlapped."""
     for earlier, later in itertools.combinations([turn for turn in turns if not turn.cancel], 2):
         began = min((call["began"] for call in later.actual.calls), default=math.inf)
-        ended = {key_of(call) for call in earlier.actual.calls if call.get("ended", math.inf) < began}
+        ended = {
+            key_of(call) for call in earlier.actual.calls if call.get("ended", math.inf) < began
+        }
         if late := [call["name"] for call in earlier.actual.calls if key_of(call) not in ended]:
-            raise Violation(Invariant.TURNS, "order", f"{later.name} has begun before {earlier.name} has finished {late}")
+            raise Violation(
+                Invariant.TURNS,
+                "order",
+                f"{later.name} has begun before {earlier.name} has finished {late}",
+            )
     if any(turn.cancel and turn.actual.calls for turn in turns[1:]):
-        raise Violation(Invariant.TURNS, "order", "a run has begun although it was cancelled in the queue")
+        raise Violation(
+            Invariant.TURNS, "order", "a run has begun although it was cancelled in the queue"
+        )
 
 
 def check_repeats(turn: Turn, takeovers: int) -> None:
     """Allow each takeover, planned or not, to repeat one step of each graph and subgraph. A takeover excuses nothing else."""
     if turn.request["durability"] != "sync":  # the other modes may lose finished steps
         return
-    made, wanted = (collections.Counter(map(key_of, run.calls)) for run in (turn.actual, turn.expected))
-    repeated = collections.defaultdict[str, set[str]](set)  # the steps of the reference, by the namespace of their graph
+    made, wanted = (
+        collections.Counter(map(key_of, run.calls)) for run in (turn.actual, turn.expected)
+    )
+    repeated = collections.defaultdict[str, set[str]](
+        set
+    )  # the steps of the reference, by the namespace of their graph
     for call in turn.expected.calls:
-        if made[key_of(call)] > wanted[key_of(call)] == 1:  # a key that a loop or a retry uses again identifies no step
+        if (
+            made[key_of(call)] > wanted[key_of(call)] == 1
+        ):  # a key that a loop or a retry uses again identifies no step
             repeated[""].add(call["checkpoint"])
             repeated[call["graph"]].add(call["step"])
     for graph, steps in repeated.items():

@@ -52,7 +52,9 @@ class _Route(Route):
     def matches(self, scope: Scope) -> tuple[Match, Scope]:
         """Treat another method like another path, so that the request is authenticated and can reach ``http.app``."""
         match, child = super().matches(scope)
-        if match is not Match.FULL or (self.yields_to and serves(self.yields_to, scope["method"], route_path(scope))):
+        if match is not Match.FULL or (
+            self.yields_to and serves(self.yields_to, scope["method"], route_path(scope))
+        ):
             return Match.NONE, {}
         return match, child
 
@@ -76,7 +78,11 @@ class _Prefix:
             if f"{route_path(scope)}/".startswith(f"{self._prefix}/"):
                 scope["root_path"] = scope.get("root_path", "") + self._prefix
             else:
-                app = error_response(HTTPException(404, f"all routes begin with http.mount_prefix, which is {self._prefix}"))
+                app = error_response(
+                    HTTPException(
+                        404, f"all routes begin with http.mount_prefix, which is {self._prefix}"
+                    )
+                )
         await app(scope, receive, send)
 
 
@@ -116,7 +122,12 @@ def create_app(
     allow_subgraphs_without_checkpoints()
     project = Project(pathlib.Path(config), replace_storage=replace_storage)
     has_cluster = os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_CONTEXT")
-    backend = Backend(project, AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"), ttl, run_timeout)
+    backend = Backend(
+        project,
+        AsyncHawser(None if has_cluster else f"file:{project.folder / FOLDER}"),
+        ttl,
+        run_timeout,
+    )
     app = local.app = Starlette(
         routes=[_Route(HEALTH, functools.partial(_health, backend)), *_routes(backend)],
         exception_handlers={HTTPException: on_error, HawserError: on_error},
@@ -136,7 +147,11 @@ def _routes(backend: Backend) -> Iterator[Route]:
     project = backend.project
     for row in ROUTES:
         if project.app and replaces(project.app, row.method, row.path):
-            log.warning("http.app replaces the route %s %s, so no authorization handler guards it", row.method, row.path)
+            log.warning(
+                "http.app replaces the route %s %s, so no authorization handler guards it",
+                row.method,
+                row.path,
+            )
             continue
         kind = _DisabledRoute if row.group in project.http.disabled else _Route
         route = kind(row.path, functools.partial(dispatch, backend, row), methods=[row.method])
@@ -157,7 +172,10 @@ async def _lifespan(backend: Backend, local: LocalApp, worker: bool) -> AsyncIte
     async with backend.hawser:
         await backend.records.set_retention()
         await record_project(backend.records, backend.project)
-        async with background(_run_until_drained(backend, worker)) as running, _project_lifespan(backend) as state:
+        async with (
+            background(_run_until_drained(backend, worker)) as running,
+            _project_lifespan(backend) as state,
+        ):
             local.state = state or {}
             backend.started.set()
             backend.needs_worker.set()

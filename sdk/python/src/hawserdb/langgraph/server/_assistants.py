@@ -19,15 +19,39 @@ from ._auth import Caller, Filter
 from ._backend import Backend, Call, config_for
 from ._records import retried
 from ._response import json_response
-from ._wire import IF_EXISTS, PAGE, SORTED, Fields, Json, checked, exact, id_of, new_id, pick, selection, unsupported
+from ._wire import (
+    IF_EXISTS,
+    PAGE,
+    SORTED,
+    Fields,
+    Json,
+    checked,
+    exact,
+    id_of,
+    new_id,
+    pick,
+    selection,
+    unsupported,
+)
 
 POSITIVE = range(1, 2**31)
 CONFIG: Fields = {"configurable": dict, "metadata": dict, "tags": [str], "run_name": str}
 CONFIG = {**CONFIG, "recursion_limit": POSITIVE, "max_concurrency": POSITIVE}
-UPDATE: Fields = {"graph_id": str, "name": str, "description": str, "config": dict, "context": dict, "metadata": dict}
+UPDATE: Fields = {
+    "graph_id": str,
+    "name": str,
+    "description": str,
+    "config": dict,
+    "context": dict,
+    "metadata": dict,
+}
 CREATE: Fields = {**UPDATE, "assistant_id": str, "if_exists": IF_EXISTS}
 COUNT: Fields = {"metadata": dict, "graph_id": str, "name": str}
-SEARCH: Fields = {**COUNT, **SORTED, "sort_by": {"assistant_id", "graph_id", "name", "created_at", "updated_at"}}
+SEARCH: Fields = {
+    **COUNT,
+    **SORTED,
+    "sort_by": {"assistant_id", "graph_id", "name", "created_at", "updated_at"},
+}
 VERSIONS: Fields = {**PAGE, "metadata": dict}
 SHOWN = ("assistant_id", *UPDATE, "version", "created_at", "updated_at")
 MAX_VERSIONS = 1000
@@ -39,7 +63,10 @@ def _id(backend: Backend, name: str) -> str:
     try:
         return id_of(name, "assistant_id")
     except HTTPException:
-        raise HTTPException(404, f"assistant {name!r} not found; pass an assistant's id, or a graph of langgraph.json") from None
+        raise HTTPException(
+            404,
+            f"assistant {name!r} not found; pass an assistant's id, or a graph of langgraph.json",
+        ) from None
 
 
 async def _load(backend: Backend, caller: Caller, name: str) -> Json:
@@ -54,7 +81,9 @@ async def for_run(backend: Backend, caller: Caller, options: Json) -> Json:
     """Return the assistant of a run or a cron. The default assistants need no permission of their own."""
     if "assistant_id" not in options:
         raise HTTPException(422, "assistant_id is required")
-    return backend.project.default_assistant(options["assistant_id"]) or await _load(backend, caller, options["assistant_id"])
+    return backend.project.default_assistant(options["assistant_id"]) or await _load(
+        backend, caller, options["assistant_id"]
+    )
 
 
 async def _in_path(call: Call) -> Json:
@@ -65,7 +94,9 @@ async def _authorize_change(call: Call, value: Json) -> tuple[str, Filter]:
     key = value["assistant_id"] = _id(call.backend, call.request.path_params["assistant_id"])
     allowed = await call.authorize(value)
     if call.backend.project.default_assistant(key):
-        raise HTTPException(409, "the default assistant of a graph cannot be changed; create another assistant")
+        raise HTTPException(
+            409, "the default assistant of a graph cannot be changed; create another assistant"
+        )
     return key, allowed
 
 
@@ -73,14 +104,23 @@ def _with_version(call: Call, assistant: Json, value: Json, allowed: Filter) -> 
     """Return an assistant with a new version, which has the settings in ``value``."""
     history = assistant["versions"]
     if len(history) >= MAX_VERSIONS:
-        raise HTTPException(409, f"the assistant has {MAX_VERSIONS} versions; create another assistant")
-    changed = {**assistant, **exact(pick(value, UPDATE), "the assistant"), "version": len(history) + 1}
+        raise HTTPException(
+            409, f"the assistant has {MAX_VERSIONS} versions; create another assistant"
+        )
+    changed = {
+        **assistant,
+        **exact(pick(value, UPDATE), "the assistant"),
+        "version": len(history) + 1,
+    }
     changed["metadata"] = {**assistant["metadata"], **changed["metadata"]}
     changed["config"] = checked(changed["config"], CONFIG, within="config")
     if changed["graph_id"] not in call.backend.project.graphs:
         raise HTTPException(404, f"graph {changed['graph_id']!r} is not in langgraph.json")
     allowed.check_write(changed)
-    version = {**pick(changed, ("assistant_id", "version", *UPDATE)), "created_at": call.records.timestamp()}
+    version = {
+        **pick(changed, ("assistant_id", "version", *UPDATE)),
+        "created_at": call.records.timestamp(),
+    }
     return {**changed, "versions": [*history, version]}
 
 
@@ -104,7 +144,12 @@ async def create(call: Call) -> Json:
             if call.options.get("if_exists") != "do_nothing":
                 raise HTTPException(409, f"assistant {key} already exists")
             return await _load(call.backend, call.caller, key)
-        empty = {"assistant_id": key, "created_at": call.records.timestamp(), "metadata": {}, "versions": []}
+        empty = {
+            "assistant_id": key,
+            "created_at": call.records.timestamp(),
+            "metadata": {},
+            "versions": [],
+        }
         await call.records.save(agent, assistant := _with_version(call, empty, value, allowed))
         return assistant
 
@@ -147,23 +192,37 @@ async def delete(call: Call) -> None:
 async def versions(call: Call) -> list[Json]:
     """Return a page of an assistant's versions, newest first."""
     assistant, wanted = await _in_path(call), call.options.get("metadata", {})
-    found = (each for each in reversed(assistant.get("versions", [assistant])) if _records.contains(each["metadata"], wanted))
+    found = (
+        each
+        for each in reversed(assistant.get("versions", [assistant]))
+        if _records.contains(each["metadata"], wanted)
+    )
     return await _records.page(found, call.options)
 
 
 async def _scan(call: Call) -> Iterator[Json]:
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
-    defaults = (each for each in call.backend.project.assistants.values() if _records.matches(each, allowed, options))
+    defaults = (
+        each
+        for each in call.backend.project.assistants.values()
+        if _records.matches(each, allowed, options)
+    )
     found = itertools.chain(await call.records.scan("assistants", allowed, options), defaults)
-    return (each for each in found if call.options.get("name", "").casefold() in each["name"].casefold())
+    return (
+        each for each in found if call.options.get("name", "").casefold() in each["name"].casefold()
+    )
 
 
 async def search(call: Call) -> Response:
     """Return a page of assistants, with the offset of the next page in a header."""
     names, limit = selection(call.options, SHOWN), call.options.get("limit", 10)
     found = await _records.page(await _scan(call), {**call.options, "limit": limit + 1})
-    headers = {"X-Pagination-Next": str(call.options.get("offset", 0) + limit)} if len(found) > limit else {}
+    headers = (
+        {"X-Pagination-Next": str(call.options.get("offset", 0) + limit)}
+        if len(found) > limit
+        else {}
+    )
     return json_response([pick(each, names) for each in found[:limit]], headers)
 
 
@@ -173,7 +232,9 @@ async def count(call: Call) -> int:
 
 
 def _graph(call: Call, assistant: Json) -> contextlib.AbstractAsyncContextManager[Any]:
-    config = config_for(assistant["config"], call.caller, pick(assistant, ("graph_id", "assistant_id")))
+    config = config_for(
+        assistant["config"], call.caller, pick(assistant, ("graph_id", "assistant_id"))
+    )
     return call.backend.graph(config, call.caller, "assistants.read")
 
 
@@ -208,5 +269,7 @@ async def schemas(call: Call) -> Json:
 async def subgraphs(call: Call) -> Json:
     """Return the JSON schemas of the subgraphs of an assistant's graph."""
     async with _graph(call, assistant := await _in_path(call)) as graph:
-        found = graph.aget_subgraphs(namespace=call.request.path_params.get("namespace"), **call.options)
+        found = graph.aget_subgraphs(
+            namespace=call.request.path_params.get("namespace"), **call.options
+        )
         return {name: _schemas(assistant, subgraph) async for name, subgraph in found}

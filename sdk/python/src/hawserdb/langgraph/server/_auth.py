@@ -19,11 +19,29 @@ from starlette.requests import Request
 
 from ..._base.signatures import signature_of
 from ...errors import Invalid
-from ._user import ChangedField, User, authenticated_user, permissions_of, stored_copy, user_for_handlers, user_with_stand_ins
+from ._user import (
+    ChangedField,
+    User,
+    authenticated_user,
+    permissions_of,
+    stored_copy,
+    user_for_handlers,
+    user_with_stand_ins,
+)
 from ._wire import Json, exact, is_equal, listed
 from .compat import authenticator_of, handler_of, resources_of
 
-ARGUMENTS = ("request", "scope", "body", "path", "method", "path_params", "query_params", "headers", "authorization")
+ARGUMENTS = (
+    "request",
+    "scope",
+    "body",
+    "path",
+    "method",
+    "path_params",
+    "query_params",
+    "headers",
+    "authorization",
+)
 IDS = ("thread_id", "run_id", "assistant_id", "cron_id")
 
 
@@ -43,11 +61,17 @@ class Filter:
         if result is None or result is True:
             return found
         if not isinstance(result, Mapping):
-            raise HTTPException(500, "an authorization handler must return None, a bool or a filter")
+            raise HTTPException(
+                500, "an authorization handler must return None, a bool or a filter"
+            )
         for key, rule in exact(result, "the filter").items():
-            for operator, value in (rule if isinstance(rule, dict) and rule else {"$eq": rule}).items():
+            for operator, value in (
+                rule if isinstance(rule, dict) and rule else {"$eq": rule}
+            ).items():
                 if key.startswith("$") or operator not in ("$eq", "$contains"):
-                    raise HTTPException(500, f"the authorization filter for {key!r} may use only $eq and $contains")
+                    raise HTTPException(
+                        500, f"the authorization filter for {key!r} may use only $eq and $contains"
+                    )
                 (found.equal if operator == "$eq" else found.contained)[key] = value
         return found
 
@@ -56,7 +80,9 @@ class Filter:
         if self.also and not self.also.allows(record):
             return False
         metadata = record["metadata"]
-        return all(key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()) and all(
+        return all(
+            key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()
+        ) and all(
             isinstance(metadata.get(key), list)
             and all(any(is_equal(item, each) for each in metadata[key]) for item in listed(value))
             for key, value in self.contained.items()
@@ -65,7 +91,9 @@ class Filter:
     def check_write(self, record: Json) -> None:
         """Refuse to save a record outside the filter, which could appear among the records of another user."""
         if not self.allows(record):
-            raise HTTPException(403, "the metadata does not match the filter of the authorization handler")
+            raise HTTPException(
+                403, "the metadata does not match the filter of the authorization handler"
+            )
 
 
 ANY = Filter()
@@ -112,11 +140,16 @@ class Caller:
         if not self.auth or not (handler := handler_of(self.auth, *names)):
             return None
         if not self.user:
-            raise HTTPException(403, "the cron or run has no user, because it was created before the project had auth; update it")
+            raise HTTPException(
+                403,
+                "the cron or run has no user, because it was created before the project had auth; update it",
+            )
         user: Any = self.user
         value.update({key: uuid.UUID(value[key]) for key in IDS if isinstance(value.get(key), str)})
         try:
-            result = await handler(ctx=Auth.types.AuthContext(permissions_of(user), user, *names), value=value)
+            result = await handler(
+                ctx=Auth.types.AuthContext(permissions_of(user), user, *names), value=value
+            )
         except Auth.exceptions.HTTPException as error:
             raise HTTPException(error.status_code, error.detail, error.headers) from None
         except AssertionError as error:
@@ -137,7 +170,9 @@ class Caller:
     async def may_read(self, thread: Json) -> bool:
         """Report whether a response may contain the state of a thread."""
         try:
-            return (await self.authorize("threads.read", {"thread_id": thread["thread_id"]})).allows(thread)
+            return (
+                await self.authorize("threads.read", {"thread_id": thread["thread_id"]})
+            ).allows(thread)
         except HTTPException as error:
             if error.status_code >= 500:
                 raise
@@ -150,12 +185,18 @@ SERVER = Caller(None, None, is_server=True)
 def check_auth(auth: object) -> Auth:
     """Return the project's ``Auth``, or raise Invalid if the server would not call all of its handlers."""
     if not isinstance(auth, Auth) or not authenticator_of(auth):
-        raise Invalid("auth.path must name a langgraph_sdk.Auth that has an @auth.authenticate function")
+        raise Invalid(
+            "auth.path must name a langgraph_sdk.Auth that has an @auth.authenticate function"
+        )
     for name, parameter in signature_of(authenticator_of(auth)).parameters.items():
         if name not in ARGUMENTS and parameter.default is parameter.empty:
-            raise Invalid(f"the authenticate function has the parameter {name!r}; use only {', '.join(ARGUMENTS)}")
+            raise Invalid(
+                f"the authenticate function has the parameter {name!r}; use only {', '.join(ARGUMENTS)}"
+            )
     if unknown := resources_of(auth) - {"*", "threads", "assistants", "crons", "store"}:
-        raise Invalid(f"auth has a handler for the unknown resource {min(unknown)!r}; the handlers of threads also guard runs")
+        raise Invalid(
+            f"auth has a handler for the unknown resource {min(unknown)!r}; the handlers of threads also guard runs"
+        )
     return auth
 
 
@@ -164,11 +205,27 @@ async def authenticate(auth: Auth | None, request: Request, body: object) -> Cal
     if not auth:
         return Caller(None, None)
     function, headers = authenticator_of(auth), request.headers
-    values = (request, request.scope, body, request.scope["path"], request.method, request.path_params, dict(request.query_params))
-    offered = dict(zip(ARGUMENTS, (*values, dict(headers.raw), headers.get("authorization")), strict=True))
-    arguments = {name: offered[name] for name in signature_of(function).parameters if name in offered}
+    values = (
+        request,
+        request.scope,
+        body,
+        request.scope["path"],
+        request.method,
+        request.path_params,
+        dict(request.query_params),
+    )
+    offered = dict(
+        zip(ARGUMENTS, (*values, dict(headers.raw), headers.get("authorization")), strict=True)
+    )
+    arguments = {
+        name: offered[name] for name in signature_of(function).parameters if name in offered
+    }
     try:
-        result = function(**arguments) if inspect.iscoroutinefunction(function) else await asyncio.to_thread(function, **arguments)
+        result = (
+            function(**arguments)
+            if inspect.iscoroutinefunction(function)
+            else await asyncio.to_thread(function, **arguments)
+        )
         user = authenticated_user(await result if inspect.isawaitable(result) else result)
     except Auth.exceptions.HTTPException as error:
         raise HTTPException(error.status_code, error.detail, error.headers) from None

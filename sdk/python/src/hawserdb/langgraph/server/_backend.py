@@ -35,7 +35,15 @@ from .compat import IS_RUN, ambient_store, copy_of, has_handlers, server_runtime
 
 GRACE = 25.0  # seconds for the current steps of graphs at a shutdown; Kubernetes kills a process after 30 s
 # A client cannot set these keys. RemoteGraph forwards those of its own process, so they are dropped instead of refused.
-RESERVED = (PRIVATE_PREFIX, "__hawser_", "langgraph_auth_", "checkpoint_id", "checkpoint_ns", "checkpoint_map", IS_RUN)
+RESERVED = (
+    PRIVATE_PREFIX,
+    "__hawser_",
+    "langgraph_auth_",
+    "checkpoint_id",
+    "checkpoint_ns",
+    "checkpoint_map",
+    IS_RUN,
+)
 IDS = ("thread_id", "run_id", "assistant_id", "graph_id")
 
 
@@ -45,7 +53,9 @@ def _allowed(entries: Json) -> Json:
 
 def config_for(given: Json, caller: Caller | None, ids: Json) -> Json:
     """Return a graph's config: a client's config with the server's ids, the request's headers and the user."""
-    configurable = with_headers(_allowed(given.get("configurable", {})), _allowed(caller.headers) if caller else {})
+    configurable = with_headers(
+        _allowed(given.get("configurable", {})), _allowed(caller.headers) if caller else {}
+    )
     if user := caller and caller.stored_user:
         configurable["langgraph_auth_user"] = user_for_graphs(user)
         configurable["langgraph_auth_user_id"] = user["identity"]
@@ -66,9 +76,20 @@ class RunContext:
     @classmethod
     def of(cls, request: Json, defaults: Json) -> RunContext:
         """Return the context of a request. In ``configurable``, it replaces only the assistant's values in ``defaults``."""
-        given, configurable = request["context"], _allowed(request["config"].get("configurable", {}))
-        own = [key for key, value in configurable.items() if key not in defaults or defaults[key] != value]
-        return cls(given, configurable, {key: value for key, value in _allowed(given).items() if key not in (*own, *IDS)})
+        given, configurable = (
+            request["context"],
+            _allowed(request["config"].get("configurable", {})),
+        )
+        own = [
+            key
+            for key, value in configurable.items()
+            if key not in defaults or defaults[key] != value
+        ]
+        return cls(
+            given,
+            configurable,
+            {key: value for key, value in _allowed(given).items() if key not in (*own, *IDS)},
+        )
 
     def typed(self, schema: Any) -> object:
         """Return the context for a graph or a factory."""
@@ -78,10 +99,15 @@ class RunContext:
 class Backend:
     """A project with its storage."""
 
-    def __init__(self, project: Project, hawser: AsyncHawser, ttl: float, run_timeout: float) -> None:
+    def __init__(
+        self, project: Project, hawser: AsyncHawser, ttl: float, run_timeout: float
+    ) -> None:
         self.project, self.hawser, self.ttl, self.run_timeout = project, hawser, ttl, run_timeout
         self.records = Records(hawser, cluster_clock(hawser.sync))
-        self.saver = ServerSaver(hawser.sync, serde=JsonPlusSerializer(**project.config.serde) if project.config.serde else None)
+        self.saver = ServerSaver(
+            hawser.sync,
+            serde=JsonPlusSerializer(**project.config.serde) if project.config.serde else None,
+        )
         self.store = ServerStore(hawser.sync, **project.store)
         self.started = asyncio.Event()
         """Set when the project's lifespan has started."""
@@ -110,14 +136,20 @@ class Backend:
         """Return a caller's view of the store. Call this method on the server's event loop."""
         if isinstance(self.store.embeddings, AsyncEmbedder):
             self.store.embeddings.loop = asyncio.get_running_loop()
-        return UserStore(self.store, caller) if caller.auth and has_handlers(caller.auth) else self.store
+        return (
+            UserStore(self.store, caller)
+            if caller.auth and has_handlers(caller.auth)
+            else self.store
+        )
 
     def providing_store(self, caller: Caller) -> contextlib.AbstractContextManager[None]:
         """Make ``get_store()`` return a caller's view of the store in a block."""
         return ambient_store(self.store_for(caller), {})
 
     @contextlib.asynccontextmanager
-    async def graph(self, config: Json, caller: Caller, purpose: str, context: RunContext | None = None) -> AsyncIterator[Any]:
+    async def graph(
+        self, config: Json, caller: Caller, purpose: str, context: RunContext | None = None
+    ) -> AsyncIterator[Any]:
         """Yield the graph that a config names, with the server's saver and the caller's view of the store.
 
         Only a run has a ``context``. This method updates ``config``, with which the graph must be called.
@@ -125,14 +157,24 @@ class Backend:
         configurable = config["configurable"]
         if (name := configurable["graph_id"]) not in self.project.graphs:
             raise HTTPException(404, f"graph {name!r} is not in {self.project.config.file.name}")
-        graph, store, user = self.project.graphs[name], self.store_for(caller), configurable.get("langgraph_auth_user")
-        if self.project.config.is_for_aegra and (stored := caller.stored_user):  # Aegra's graphs expect these keys
+        graph, store, user = (
+            self.project.graphs[name],
+            self.store_for(caller),
+            configurable.get("langgraph_auth_user"),
+        )
+        if self.project.config.is_for_aegra and (
+            stored := caller.stored_user
+        ):  # Aegra's graphs expect these keys
             configurable.setdefault("user_id", stored["identity"])
-            configurable.setdefault("user_display_name", stored.get("display_name") or stored["identity"])
+            configurable.setdefault(
+                "user_display_name", stored.get("display_name") or stored["identity"]
+            )
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(catching_exits())
             if isinstance(graph, Factory):
-                runtime = server_runtime(purpose, user, store, context.typed(graph.context_schema) if context else None)
+                runtime = server_runtime(
+                    purpose, user, store, context.typed(graph.context_schema) if context else None
+                )
                 with _factory_config(config, context) as own:
                     stack.enter_context(ambient_store(store, own))
                     graph = await graph.call(stack, own, runtime)
@@ -148,7 +190,11 @@ def _factory_config(config: Json, context: RunContext | None) -> Iterator[Json]:
     offered = {**before, **added, IS_RUN: context is not None}
     own = {**config, "configurable": dict(offered)}
     yield own
-    changed = {key: value for key, value in own["configurable"].items() if key not in offered or offered[key] is not value}
+    changed = {
+        key: value
+        for key, value in own["configurable"].items()
+        if key not in offered or offered[key] is not value
+    }
     kept = {key: value for key, value in before.items() if key in own["configurable"]}
     config.update(own, configurable={**kept, **changed})
 
@@ -178,6 +224,10 @@ class Call:
 
     async def thread(self, **value: object) -> tuple[Json, Filter]:
         """Authorize the request for the thread in its path, and return that thread with the filter."""
-        ids: Json = {name: self.id(name) for name in ("thread_id", "run_id") if name in self.request.path_params}
+        ids: Json = {
+            name: self.id(name)
+            for name in ("thread_id", "run_id")
+            if name in self.request.path_params
+        }
         allowed = await self.authorize({**ids, **value})
         return (await self.records.get("threads", ids["thread_id"], allowed))[1], allowed

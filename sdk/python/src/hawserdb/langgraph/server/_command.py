@@ -48,7 +48,9 @@ class _Server(uvicorn.Server):
         """Set if a changed file has caused the shutdown."""
         self.has_signal = False
         self._is_forced = threading.Event()
-        self._deadline = threading.Thread(target=self._exit_after_grace, name="hawserdb grace", daemon=True)
+        self._deadline = threading.Thread(
+            target=self._exit_after_grace, name="hawserdb grace", daemon=True
+        )
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         """Also print the summary."""
@@ -85,7 +87,9 @@ class _Server(uvicorn.Server):
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Drain before the port closes, because a node may call the server."""
         self._backend.draining.set()
-        logging.getLogger("uvicorn.error").info("Shutting down after the current steps, within %g s", self._grace)
+        logging.getLogger("uvicorn.error").info(
+            "Shutting down after the current steps, within %g s", self._grace
+        )
         await self._backend.drained.wait()
         await super().shutdown(sockets)
 
@@ -96,8 +100,13 @@ class _Server(uvicorn.Server):
             self._is_forced.wait(CLEANUP)
         try:
             if attempts := tuple(self._backend.attempts):
-                log.warning("the grace period has ended; another process continues the unfinished runs: %d", len(attempts))
-                excusing = threading.Thread(target=asyncio.run, args=[self._excuse(attempts)], daemon=True)
+                log.warning(
+                    "the grace period has ended; another process continues the unfinished runs: %d",
+                    len(attempts),
+                )
+                excusing = threading.Thread(
+                    target=asyncio.run, args=[self._excuse(attempts)], daemon=True
+                )
                 excusing.start()
                 excusing.join(EXCUSE_TIMEOUT)
             sys.stdout.flush()
@@ -107,27 +116,40 @@ class _Server(uvicorn.Server):
             os._exit(0)
 
     async def _excuse(self, attempts: tuple[tuple[str, str, int], ...]) -> None:
-        saves = (retried(functools.partial(save_excuse, self._backend.records, *attempt)) for attempt in attempts)
+        saves = (
+            retried(functools.partial(save_excuse, self._backend.records, *attempt))
+            for attempt in attempts
+        )
         await asyncio.gather(*saves, return_exceptions=True)
 
 
 def _location(project: Project) -> tuple[str, dict[str, str]]:
     """Return a description of the place of the data, and the variables that select this place for the command line."""
-    url, context, namespace = (os.environ.get(f"HAWSER_{name}", "") for name in ("URL", "CONTEXT", "NAMESPACE"))
+    url, context, namespace = (
+        os.environ.get(f"HAWSER_{name}", "") for name in ("URL", "CONTEXT", "NAMESPACE")
+    )
     if context and not url:
         place, variables = f"the context {context}", {"HAWSER_CONTEXT": context}
     elif url and not url.startswith("file:"):
         place = re.sub(r"(?<=//)[^/,]*@", "", url)
         variables = {"HAWSER_URL": place}
     else:
-        place = str(pathlib.Path(url.removeprefix("file:")).resolve() if url else project.folder / FOLDER)
+        place = str(
+            pathlib.Path(url.removeprefix("file:")).resolve() if url else project.folder / FOLDER
+        )
         variables = {"HAWSER_URL": f"file:{place}"}
-    return (f"{place}, namespace {namespace}", {**variables, "HAWSER_NAMESPACE": namespace}) if namespace else (place, variables)
+    return (
+        (f"{place}, namespace {namespace}", {**variables, "HAWSER_NAMESPACE": namespace})
+        if namespace
+        else (place, variables)
+    )
 
 
 def _summary(project: Project, host: str, port: int) -> str:
     place, variables = _location(project)
-    address = {"0.0.0.0": "localhost", "::": "localhost"}.get(host, f"[{host}]" if ":" in host else host)  # noqa: S104
+    address = {"0.0.0.0": "localhost", "::": "localhost"}.get(  # noqa: S104
+        host, f"[{host}]" if ":" in host else host
+    )  # noqa: RUF100, S104
     return (
         f"Graphs:   {', '.join(project.graphs)}\n"
         f"URL:      http://{address}:{port}{project.http.mount_prefix}\n"
@@ -148,7 +170,9 @@ def _obstacles_of_command(host: str, port: int, grace: float, options: dict[str,
             config = read_config(pathlib.Path(options.get("config", LANGGRAPH_FILE)), Findings())
             if not config.auth:
                 remedy = f"add auth to {config.file.name}, or pass --allow-unauthenticated"
-                obstacles.append(f"--host {host} would let other machines read every thread; {remedy}")
+                obstacles.append(
+                    f"--host {host} would let other machines read every thread; {remedy}"
+                )
     url = os.environ.get("HAWSER_URL", "")
     if url.startswith("file:") or not (url or os.environ.get("HAWSER_CONTEXT")):
         try:
@@ -163,7 +187,9 @@ def _checked_app(host: str, port: int, grace: float, options: dict[str, Any]) ->
     try:
         app = create_app(**options)
     except CannotStart as error:
-        raise CannotStart.of([*error.obstacles, *_obstacles_of_command(host, port, grace, options)]) from None
+        raise CannotStart.of(
+            [*error.obstacles, *_obstacles_of_command(host, port, grace, options)]
+        ) from None
     if obstacles := _obstacles_of_command(host, port, grace, options):
         raise CannotStart.of(obstacles)
     return app
@@ -182,10 +208,18 @@ def listen(host: str, port: int, grace: float = GRACE, reload: bool = False, **o
     backend: Backend = app.state.backend
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     config = uvicorn.Config(
-        app, host, port, ws="auto" if backend.project.app else "none", lifespan="on", timeout_graceful_shutdown=int(grace) + 2
+        app,
+        host,
+        port,
+        ws="auto" if backend.project.app else "none",
+        lifespan="on",
+        timeout_graceful_shutdown=int(grace) + 2,
     )
     server = _Server(config, backend, grace)
-    for number in (signal.SIGTERM, signal.SIGINT):  # uvicorn raises the signal again after its shutdown
+    for number in (
+        signal.SIGTERM,
+        signal.SIGINT,
+    ):  # uvicorn raises the signal again after its shutdown
         signal.signal(number, server.handle_first_signal)
     gc.freeze()  # otherwise each full collection scans all imported modules, and stalls every stream
     if reloader:

@@ -20,11 +20,22 @@ from ._wire import Fields, Json, checked
 LANGGRAPH_FILE, AEGRA_FILE = "langgraph.json", "aegra.json"
 STRATEGIES = {"delete", "keep_latest"}
 MAX_TTL = 100 * 365 * 24 * 60  # minutes
-MIN_SIMILARITY = 0.75  # of an unknown key to a known key, from which the unknown key counts as misspelled
+MIN_SIMILARITY = (
+    0.75  # of an unknown key to a known key, from which the unknown key counts as misspelled
+)
 WORDS = ("author",)  # these keys resemble a known key, but are not misspelled
 
 # These keys describe how to build an image, so they do not concern a running server.
-BUILD = ("$schema", "python_version", "node_version", "api_version", "base_image", "image_distro", "dockerfile_lines", "source")
+BUILD = (
+    "$schema",
+    "python_version",
+    "node_version",
+    "api_version",
+    "base_image",
+    "image_distro",
+    "dockerfile_lines",
+    "source",
+)
 INSTALL = ("pip_config_file", "pip_installer", "keep_pkg_tools")
 REFUSED = {
     "ui": "remove the key, and render the components in your frontend",
@@ -46,12 +57,17 @@ HTTP: Fields = {
     "enable_custom_route_auth": bool,
 }
 CORS: Fields = {
-    **{name: [str] for name in ("allow_origins", "allow_methods", "allow_headers", "expose_headers")},
+    **{
+        name: [str]
+        for name in ("allow_origins", "allow_methods", "allow_headers", "expose_headers")
+    },
     "allow_credentials": bool,
     "allow_origin_regex": str,
     "max_age": int,
 }
-HEADERS: Fields = {name: [str] for name in ("includes", "excludes", "include", "exclude")}  # projects use both spellings
+HEADERS: Fields = {
+    name: [str] for name in ("includes", "excludes", "include", "exclude")
+}  # projects use both spellings
 AUTH: Fields = {"path": str, "disable_studio_auth": bool, "openapi": dict, "cache": dict}
 STORE: Fields = {"index": dict, "ttl": dict, "scopes": dict}
 CHECKPOINTER: Fields = {"ttl": dict, "serde": dict, "durability": {"sync", "async", "exit"}}
@@ -59,7 +75,11 @@ THREAD_TTL: Fields = {
     "strategy": STRATEGIES,
     **dict.fromkeys(("default_ttl", "sweep_interval_minutes", "sweep_limit"), (int, float)),
 }
-SERDE: Fields = {"pickle_fallback": bool, "allowed_json_modules": (bool, [[str]]), "allowed_msgpack_modules": (bool, [[str]])}
+SERDE: Fields = {
+    "pickle_fallback": bool,
+    "allowed_json_modules": (bool, [[str]]),
+    "allowed_msgpack_modules": (bool, [[str]]),
+}
 
 
 class CannotStart(Invalid):
@@ -151,7 +171,9 @@ def _is_for_aegra(file: pathlib.Path) -> bool:
 
 def checked_ttl(given: object) -> Json:
     """Return the time to live of a thread, in minutes, with its strategy."""
-    ttl = checked(given, {"ttl": (int, float), "strategy": STRATEGIES}, required=["ttl"], within="ttl")
+    ttl = checked(
+        given, {"ttl": (int, float), "strategy": STRATEGIES}, required=["ttl"], within="ttl"
+    )
     if not 0 < ttl["ttl"] <= MAX_TTL:
         raise HTTPException(422, f"ttl must be above 0, and at most {MAX_TTL} minutes")
     return {"strategy": "delete", **ttl}
@@ -170,7 +192,9 @@ def read_config(path: pathlib.Path, findings: Findings, *, replace_storage: bool
     try:
         given = json.loads(file.read_bytes())
     except ValueError as error:
-        raise CannotStart.of([f"{file} must be JSON, without comments or trailing commas: {error}"]) from None
+        raise CannotStart.of(
+            [f"{file} must be JSON, without comments or trailing commas: {error}"]
+        ) from None
     except OSError as error:
         remedy = f"start the server in the folder of {LANGGRAPH_FILE} or {AEGRA_FILE}, or pass that file with --config"
         raise CannotStart.of([f"cannot read {file}: {error.strerror}; {remedy}"]) from None
@@ -191,13 +215,19 @@ class _Parser:
         for key, remedy in REFUSED.items():
             if top.get(key) or (key == "encryption" and key in top):
                 self._refuse(f"{key} is not supported; {remedy}")
-        checkpointer = self._storage("checkpointer", top.get("checkpointer", {}), CHECKPOINTER, "threads")
-        env = top.get("env", ".env" if _is_for_aegra(self._file) else {})  # Aegra always reads that file
+        checkpointer = self._storage(
+            "checkpointer", top.get("checkpointer", {}), CHECKPOINTER, "threads"
+        )
+        env = top.get(
+            "env", ".env" if _is_for_aegra(self._file) else {}
+        )  # Aegra always reads that file
         return Config(
             file=self._file,
             graphs=self._graphs(top.get("graphs", {})),
             dependencies=top.get("dependencies", ()),
-            env={} if isinstance(env, list) else env,  # a list only names variables of the environment
+            env={}
+            if isinstance(env, list)
+            else env,  # a list only names variables of the environment
             auth=self._auth(top["auth"]) if "auth" in top else None,
             http=self._http(top.get("http", {})),
             store=self._store(top.get("store", {})),
@@ -207,11 +237,19 @@ class _Parser:
         )
 
     def _section(
-        self, name: str, given: Json, fields: Fields, *, required: str = "", on_unknown: Callable[[str], None] | None = None
+        self,
+        name: str,
+        given: Json,
+        fields: Fields,
+        *,
+        required: str = "",
+        on_unknown: Callable[[str], None] | None = None,
     ) -> Json:
         """Return the valid keys of a section that are not null. By default, an unknown key causes only a note."""
         prefix, valid = name and name + ".", Json()
-        absent = [key for key in fields if key not in given and key not in (*BUILD, *INSTALL, *REFUSED)]
+        absent = [
+            key for key in fields if key not in given and key not in (*BUILD, *INSTALL, *REFUSED)
+        ]
         for key, value in given.items():
             if key in fields:
                 try:
@@ -220,8 +258,12 @@ class _Parser:
                     self._refuse(error.detail)
             elif value is None:
                 continue
-            elif key not in WORDS and (similar := difflib.get_close_matches(key.lower(), absent, 1, MIN_SIMILARITY)):
-                self._refuse(f"{prefix}{key} is unknown; rename the key to {similar[0]}, or remove it")
+            elif key not in WORDS and (
+                similar := difflib.get_close_matches(key.lower(), absent, 1, MIN_SIMILARITY)
+            ):
+                self._refuse(
+                    f"{prefix}{key} is unknown; rename the key to {similar[0]}, or remove it"
+                )
             else:
                 (on_unknown or self._ignore)(prefix + key)
         if required and given.get(required) is None:
@@ -235,17 +277,25 @@ class _Parser:
         graphs = {}
         for name, entry in given.items():
             keys = entry if isinstance(entry, dict) else {"path": entry}
-            if "path" in (valid := self._section(f"graphs.{name}", keys, {"path": str, "description": str}, required="path")):
+            if "path" in (
+                valid := self._section(
+                    f"graphs.{name}", keys, {"path": str, "description": str}, required="path"
+                )
+            ):
                 graphs[name] = GraphEntry(**valid)
         return graphs
 
     def _auth(self, given: Json) -> str | None:
         def refuse(key: str) -> None:
-            self._refuse(f"{key} is not supported; remove the key, and make that check in the handlers of auth.path")
+            self._refuse(
+                f"{key} is not supported; remove the key, and make that check in the handlers of auth.path"
+            )
 
         auth = self._section("auth", given, AUTH, required="path", on_unknown=refuse)
         if "cache" in auth:
-            self._note("auth.cache has no effect on Hawser's server, which authenticates every request")
+            self._note(
+                "auth.cache has no effect on Hawser's server, which authenticates every request"
+            )
         return auth.get("path")
 
     def _http(self, given: Json) -> Http:
@@ -254,7 +304,9 @@ class _Parser:
         return Http(
             app=http.get("app"),
             cors=self._section("http.cors", http.get("cors", {}), CORS),
-            configurable_headers=self._headers(http["configurable_headers"]) if "configurable_headers" in http else None,
+            configurable_headers=self._headers(http["configurable_headers"])
+            if "configurable_headers" in http
+            else None,
             middleware_order=http.get("middleware_order"),
             enable_custom_route_auth=http.get("enable_custom_route_auth"),
             mount_prefix=prefix and "/" + prefix,
@@ -265,17 +317,25 @@ class _Parser:
         lists = self._section("http.configurable_headers", given, HEADERS)
 
         def patterns(*keys: str) -> tuple[str, ...] | None:
-            return tuple(each.lower() for key in keys for each in lists.get(key, ())) if lists.keys() & keys else None
+            return (
+                tuple(each.lower() for key in keys for each in lists.get(key, ()))
+                if lists.keys() & keys
+                else None
+            )
 
         return HeaderPatterns(patterns("includes", "include"), patterns("excludes", "exclude"))
 
     def _storage(self, name: str, given: Json, fields: Fields, contents: str) -> Json:
         """Return the section of the checkpointer or the store. Each unknown key, such as ``path``, selects other storage."""
         own: list[str] = []
-        given = {key: value for key, value in given.items() if (key, value) != ("backend", "default")}
+        given = {
+            key: value for key, value in given.items() if (key, value) != ("backend", "default")
+        }
         valid = self._section(name, given, fields, on_unknown=own.append)
         if own and self._replace_storage:
-            self._note(f"Hawser replaces the project's own {name} ({', '.join(own)}), whose {contents} are not visible")
+            self._note(
+                f"Hawser replaces the project's own {name} ({', '.join(own)}), whose {contents} are not visible"
+            )
         elif own:
             self._refuse(
                 f"the project has its own {name} ({', '.join(own)}), whose {contents} would not be visible in Hawser; "
@@ -286,20 +346,33 @@ class _Parser:
     def _store(self, given: Json) -> Json:
         store = self._storage("store", given, STORE, "items")
         if store.pop("scopes", None):
-            self._refuse("store.scopes is not supported; remove the key, and add the prefixes in an @auth.on.store handler")
+            self._refuse(
+                "store.scopes is not supported; remove the key, and add the prefixes in an @auth.on.store handler"
+            )
         return store
 
     def _thread_ttl(self, given: Json) -> Json | None:
         ttl = self._section("checkpointer.ttl", given, THREAD_TTL)
         try:
-            return checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")}) if "default_ttl" in ttl else None
+            return (
+                checked_ttl({"ttl": ttl["default_ttl"], "strategy": ttl.get("strategy")})
+                if "default_ttl" in ttl
+                else None
+            )
         except HTTPException as error:
-            self._refuse(f"checkpointer.ttl.default_{error.detail}; remove the key to keep threads indefinitely")
+            self._refuse(
+                f"checkpointer.ttl.default_{error.detail}; remove the key to keep threads indefinitely"
+            )
             return None
 
     def _serde(self, given: Json) -> Json:
         options: dict[str, Any] = self._section("checkpointer.serde", given, SERDE)
-        for key in given.keys() & {"allowed_json_modules", "allowed_msgpack_modules"}:  # null allows only LangGraph's types
+        for key in given.keys() & {
+            "allowed_json_modules",
+            "allowed_msgpack_modules",
+        }:  # null allows only LangGraph's types
             allowed = options.get(key)
-            options[key] = [tuple(path) for path in allowed] if isinstance(allowed, list) else allowed or None
+            options[key] = (
+                [tuple(path) for path in allowed] if isinstance(allowed, list) else allowed or None
+            )
         return options

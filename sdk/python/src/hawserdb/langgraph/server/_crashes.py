@@ -85,7 +85,9 @@ class Excuses:
                 await retried(functools.partial(save_excuse, self._records, *key))
             except HawserError as error:
                 if error.retry == "never":
-                    log.warning("an interrupted attempt of run %s counts as a crash: %s", key[1], error)
+                    log.warning(
+                        "an interrupted attempt of run %s counts as a crash: %s", key[1], error
+                    )
                 else:
                     self._excuse(key)
                     await asyncio.sleep(RETRY)

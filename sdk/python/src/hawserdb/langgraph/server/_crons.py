@@ -22,7 +22,13 @@ from ._backend import Backend, Call
 from ._records import due_of, log, retried, thread_tags
 from ._wire import SORTED, Fields, Json, checked, exact, id_of, new_id, pick, plain, selection
 
-OWN: Fields = {"schedule": str, "timezone": str, "end_time": str, "enabled": bool, "on_run_completed": {"delete", "keep"}}
+OWN: Fields = {
+    "schedule": str,
+    "timezone": str,
+    "end_time": str,
+    "enabled": bool,
+    "on_run_completed": {"delete", "keep"},
+}
 FIELDS: Fields = {**REPEATABLE, **OWN}
 COUNT: Fields = {"assistant_id": str, "thread_id": str, "metadata": dict, "enabled": bool}
 KEYS = ("cron_id", "assistant_id", "thread_id", "created_at", "updated_at", "next_run_date")
@@ -66,7 +72,12 @@ def _value(call: Call, **ids: object) -> Json:
 
 
 async def _save(
-    call: Call, agent: AsyncAgent, cron: Json, value: Json, allowed: Filter, others: dict[AsyncAgent, Json] | None = None
+    call: Call,
+    agent: AsyncAgent,
+    cron: Json,
+    value: Json,
+    allowed: Filter,
+    others: dict[AsyncAgent, Json] | None = None,
 ) -> Json:
     given = exact(value["payload"], "the cron")
     metadata = {**cron["metadata"], **given.get("metadata", {}), **value["metadata"]}
@@ -79,10 +90,15 @@ async def _save(
         "user_id": _user_id(call.caller),
         **call.caller.stored(),
     }
-    cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))["assistant_id"]
+    cron["assistant_id"] = (await _assistants.for_run(call.backend, call.caller, payload))[
+        "assistant_id"
+    ]
     cron["next_run_date"] = _next_date(cron, call.records.now())
     if cron["thread_id"] and cron["on_run_completed"] == "delete":
-        raise HTTPException(422, "on_run_completed can delete only the threads of a cron that has no thread of its own")
+        raise HTTPException(
+            422,
+            "on_run_completed can delete only the threads of a cron that has no thread of its own",
+        )
     allowed.check_write(cron)
     await call.records.save(agent, cron, others, due=due_of(cron, call.records.now()))
     return pick(cron, SHOWN)
@@ -93,13 +109,24 @@ async def create(call: Call) -> Json:
     key, thread_id = new_id(), call.id("thread_id") if call.request.path_params else None
     value = _value(call, cron_id=key, thread_id=thread_id, user_id=_user_id(call.caller))
     allowed = await call.authorize(value)
-    readable = await call.caller.authorize("threads.read", {"thread_id": thread_id}) if thread_id else ANY
+    readable = (
+        await call.caller.authorize("threads.read", {"thread_id": thread_id}) if thread_id else ANY
+    )
     cron: Json = {**dict.fromkeys(OWN), "cron_id": key, "thread_id": thread_id, "enabled": True}
     cron["created_at"] = call.records.timestamp()
 
     async def change() -> Json:
-        thread = dict([await call.records.get("threads", thread_id, readable)]) if thread_id else None
-        return await _save(call, call.records.agent("crons", key), {**cron, "metadata": {}, "payload": {}}, value, allowed, thread)
+        thread = (
+            dict([await call.records.get("threads", thread_id, readable)]) if thread_id else None
+        )
+        return await _save(
+            call,
+            call.records.agent("crons", key),
+            {**cron, "metadata": {}, "payload": {}},
+            value,
+            allowed,
+            thread,
+        )
 
     return await retried(change)
 
@@ -134,7 +161,10 @@ async def _scan(call: Call) -> Iterator[Json]:
     options = {"metadata": {}, **call.options}
     if default := call.backend.project.default_assistant(call.options.get("assistant_id", "")):
         options["assistant_id"] = default["assistant_id"]
-    options |= {name: id_of(text, name) for name, text in pick(options, ("assistant_id", "thread_id")).items()}
+    options |= {
+        name: id_of(text, name)
+        for name, text in pick(options, ("assistant_id", "thread_id")).items()
+    }
     return await call.records.scan("crons", await call.authorize(options), plain(options))
 
 
@@ -165,9 +195,15 @@ async def sweep(backend: Backend, cron_id: str) -> float:
 async def _start(backend: Backend, agent: AsyncAgent, cron: Json) -> None:
     cron_id = cron["cron_id"]
     run_id = str(uuid.uuid5(uuid.UUID(cron_id), cron["next_run_date"]))
-    options = {**cron["payload"], "metadata": {**cron["metadata"], "cron_id": cron_id}, "on_completion": cron["on_run_completed"]}
+    options = {
+        **cron["payload"],
+        "metadata": {**cron["metadata"], "cron_id": cron_id},
+        "on_completion": cron["on_run_completed"],
+    }
     caller = Caller.of(backend.project.auth, cron)
     try:
-        await Admission(backend, caller, cron["thread_id"], options, run_id, cron=(agent, cron)).admit()
+        await Admission(
+            backend, caller, cron["thread_id"], options, run_id, cron=(agent, cron)
+        ).admit()
     except HTTPException as error:
         log.warning("cron %s skips its run at %s: %s", cron_id, cron["next_run_date"], error.detail)

@@ -27,9 +27,18 @@ from ._routes import Row
 from ._user import permissions_of
 from ._wire import checked, decode, from_query, unsupported
 
-STATUSES = ((TooLarge, 413), (Invalid, 422), (NotFound, 404), (VersionGone, 404), (Conflict, 409), (Busy, 409))
+STATUSES = (
+    (TooLarge, 413),
+    (Invalid, 422),
+    (NotFound, 404),
+    (VersionGone, 404),
+    (Conflict, 409),
+    (Busy, 409),
+)
 UNSUPPORTED = ("mcp", "a2a", "ui")  # the first segments of paths
-THREAD_EVENTS = re.compile(r"/threads/[^/]+/stream/events")  # the thread protocol's clients can open a WebSocket here
+THREAD_EVENTS = re.compile(
+    r"/threads/[^/]+/stream/events"
+)  # the thread protocol's clients can open a WebSocket here
 HEALTH = "/ok"
 OWN_ROUTES = "hawserdb.routes"  # in the scope of a request that has passed the middleware of http.app: the rest of that app
 AUTHENTICATED = "hawserdb.authenticated"  # in the scope of a request that was authenticated before that middleware: its caller
@@ -93,7 +102,11 @@ def set_user(scope: Scope, caller: Caller) -> None:
 def _check_depth(body: object) -> None:
     level = [body]
     for _ in range(MAX_DEPTH):
-        children = (each.values() if isinstance(each, dict) else each for each in level if isinstance(each, (dict, list)))
+        children = (
+            each.values() if isinstance(each, dict) else each
+            for each in level
+            if isinstance(each, (dict, list))
+        )
         if not (level := [item for items in children for item in items]):
             return
     raise HTTPException(422, f"the body is nested more than {MAX_DEPTH} levels deep")
@@ -106,11 +119,18 @@ async def dispatch(backend: Backend, row: Row, request: Request) -> Response:
         raise HTTPException(422, f"the body must be a JSON object: {body}")
     _check_depth(body)
     patterns = backend.project.http.configurable_headers or HeaderPatterns(None, None)
-    caller = dataclasses.replace(caller, headers=select_headers(request.headers, patterns.includes, patterns.excludes))
+    caller = dataclasses.replace(
+        caller, headers=select_headers(request.headers, patterns.includes, patterns.excludes)
+    )
     if isinstance(body, list) and "items" in row.fields:
         body = {"items": body}
-    query = {name: from_query(request.query_params.getlist(name), row.fields.get(name)) for name in request.query_params}
-    options = checked({**query, **body} if isinstance(body, dict) else body, row.fields, required=row.required)
+    query = {
+        name: from_query(request.query_params.getlist(name), row.fields.get(name))
+        for name in request.query_params
+    }
+    options = checked(
+        {**query, **body} if isinstance(body, dict) else body, row.fields, required=row.required
+    )
     result = await row.handle(Call(backend, caller, request, row.permission, options))
     if isinstance(result, Response):
         return result
@@ -129,7 +149,11 @@ async def dispatch_other(backend: Backend, scope: Scope, receive: Receive, send:
         raise unsupported("the transport websocket")
     if not app:
         segment = route_path(scope).removeprefix("/").partition("/")[0]
-        raise unsupported(f"/{segment}") if segment in UNSUPPORTED else HTTPException(404, "the server has no such route")
+        raise (
+            unsupported(f"/{segment}")
+            if segment in UNSUPPORTED
+            else HTTPException(404, "the server has no such route")
+        )
     set_user(scope, caller)
     scope["router"] = app.router  # url_for searches the router
     with acting_as(caller), backend.providing_store(caller):
@@ -142,6 +166,10 @@ async def on_error(request: Request, error: Exception) -> Response:
         return error_response(error)
     if status := next((status for kind, status in STATUSES if isinstance(error, kind)), None):
         return error_response(HTTPException(status, str(error)))
-    log.warning("%s %r has failed: %s", request.scope.get("method", "GET"), request.scope["path"], error)
+    log.warning(
+        "%s %r has failed: %s", request.scope.get("method", "GET"), request.scope["path"], error
+    )
     code = error.code if isinstance(error, HawserError) else "internal"
-    return error_response(HTTPException(503, f"the request to Hawser has failed ({code}); see the server's log"))
+    return error_response(
+        HTTPException(503, f"the request to Hawser has failed ({code}); see the server's log")
+    )

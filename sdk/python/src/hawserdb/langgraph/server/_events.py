@@ -25,7 +25,9 @@ from ._wire import Json, encode
 
 START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
 UNTRACKED = "untracked"  # the mode of the final values that checkpoints omit; only the result of a run shows them
-GAP = "gap"  # the mode of an event that a reader receives in place of lost events; it is never stored
+GAP = (
+    "gap"  # the mode of an event that a reader receives in place of lost events; it is never stored
+)
 SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
 END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
 MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
@@ -70,13 +72,17 @@ def _common_ends(old: str, new: str) -> tuple[int, int]:
     """Return the lengths of the common prefix and suffix, which do not overlap."""
     size = min(len(old), len(new))
     head = bisect.bisect(range(1, size + 1), False, key=lambda n: not new.startswith(old[:n]))
-    return head, bisect.bisect(range(1, size - head + 1), False, key=lambda n: not new.endswith(old[-n:]))
+    return head, bisect.bisect(
+        range(1, size - head + 1), False, key=lambda n: not new.endswith(old[-n:])
+    )
 
 
 class EventWriter:
     """Writes the events of one attempt. If the cluster refuses an event, the run continues without further events."""
 
-    def __init__(self, records: Records, turn: AsyncServeTurn[Json], run: Json, attempt: int) -> None:
+    def __init__(
+        self, records: Records, turn: AsyncServeTurn[Json], run: Json, attempt: int
+    ) -> None:
         self._records, self._turn, self._thread_id = records, turn, run["thread_id"]
         self._header = {"run": run["run_id"], "protocol": run["protocol"], "attempt": attempt}
         self._previous: dict[str, str] = {}
@@ -120,7 +126,9 @@ class EventWriter:
     async def _save_large(self, mode: str, data: bytes) -> int:
         async def change() -> int:
             self._turn.check()
-            agent = self._large_agents.pop(mode, None) or await self._records.open_large(self._thread_id, self._header["run"], mode)
+            agent = self._large_agents.pop(mode, None) or await self._records.open_large(
+                self._thread_id, self._header["run"], mode
+            )
             version = await agent.save(data)
             self._large_agents[mode] = agent
             return version.number
@@ -144,7 +152,9 @@ class EventWriter:
         self._has_events.clear()
         if batch and not self._has_failed:
             try:
-                await self._turn.stream({**self._header, "millis": int(1000 * self._records.now()), "events": batch})
+                await self._turn.stream(
+                    {**self._header, "millis": int(1000 * self._records.now()), "events": batch}
+                )
             except HawserError as error:
                 self._fail(error)
 
@@ -170,7 +180,16 @@ class EventDecoder:
             seq = chunk["attempt"] * SPAN + number
             if cached == number or (text := await self._text(mode, content)):
                 self._previous[mode] = text
-                yield Event(chunk["run"], chunk["protocol"], chunk["millis"], seq, mode, text, namespace, node)
+                yield Event(
+                    chunk["run"],
+                    chunk["protocol"],
+                    chunk["millis"],
+                    seq,
+                    mode,
+                    text,
+                    namespace,
+                    node,
+                )
             else:
                 yield gap(chunk["run"], seq)
 
@@ -178,7 +197,9 @@ class EventDecoder:
         old = self._previous.pop(mode, "")
         if isinstance(content, list):
             head, middle, tail = content
-            return f"{old[:head]}{middle}{old[len(old) - tail :]}" if head + tail <= len(old) else ""
+            return (
+                f"{old[:head]}{middle}{old[len(old) - tail :]}" if head + tail <= len(old) else ""
+            )
         agent: Any = self._records.agent("large", self._thread_id, mode)
         try:
             return str(await agent.load(version=content, as_=bytes), "utf-8")

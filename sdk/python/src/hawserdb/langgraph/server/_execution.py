@@ -53,7 +53,9 @@ def failure(kind: str, message: str, status: str = "error") -> Json:
 
 def failure_of(error: BaseException) -> Json:
     """Return the outcome for an error of the project's code. Raise the error if another attempt can succeed."""
-    if isinstance(error, (Fenced, OwnershipLost)) or (isinstance(error, HawserError) and error.retry != "never"):
+    if isinstance(error, (Fenced, OwnershipLost)) or (
+        isinstance(error, HawserError) and error.retry != "never"
+    ):
         raise error
     return failure(error.kind if isinstance(error, GraphExit) else type(error).__name__, str(error))
 
@@ -93,7 +95,10 @@ class Execution:
         result = Result(self.entry["failure"]) if "failure" in self.entry else await self._call()
         if result and "error" in result.outcome and await self._repair(result, may_repeat=True):
             self.continues = False
-            self.run = {**self.run, "request": {**self.run["request"], "checkpoint": {}}}  # it may name the rejected state
+            self.run = {
+                **self.run,
+                "request": {**self.run["request"], "checkpoint": {}},
+            }  # it may name the rejected state
             result = await self._call()
             if result and "error" in result.outcome:
                 await self._repair(result, may_repeat=False)
@@ -108,7 +113,9 @@ class Execution:
             if isinstance(error, GeneratorExit) or _is_cancelled():
                 raise
             outcome = failure_of(error)
-            log.exception("run %s of thread %s has failed", self.run["run_id"], self.run["thread_id"])
+            log.exception(
+                "run %s of thread %s has failed", self.run["run_id"], self.run["thread_id"]
+            )
             return Result(outcome, keeps_questions=_is_refused_answer(error))
 
     async def _delivery(self) -> Delivery:
@@ -119,11 +126,26 @@ class Execution:
             return await plan_delivery(reader, command, continues=self.continues)
 
     async def _stream(self, delivery: Delivery) -> Result:
-        stops_again = not self.continues and await returns_to_breakpoint(self.backend.saver, self.thread, self.run["request"])
+        stops_again = not self.continues and await returns_to_breakpoint(
+            self.backend.saver, self.thread, self.run["request"]
+        )
         untracked = Untracked(self.run["run_id"], self.entry["attempt"], self.run["request"])
-        served_run.set(ServedRun(self.run["thread_id"], self.backend.draining.is_set, delivery, untracked, stops_again))
-        result, is_noted = Result({"status": "success"}, is_idle=True), self.continues and "has_unused_answer" in self.entry
-        async with contextlib.aclosing(invoke(self.backend, self.run, self.caller, continues=self.continues)) as parts:
+        served_run.set(
+            ServedRun(
+                self.run["thread_id"],
+                self.backend.draining.is_set,
+                delivery,
+                untracked,
+                stops_again,
+            )
+        )
+        result, is_noted = (
+            Result({"status": "success"}, is_idle=True),
+            self.continues and "has_unused_answer" in self.entry,
+        )
+        async with contextlib.aclosing(
+            invoke(self.backend, self.run, self.caller, continues=self.continues)
+        ) as parts:
             async for part in parts:
                 if delivery.is_unused and not is_noted:
                     await self.note({"has_unused_answer": True})
@@ -145,7 +167,9 @@ class Execution:
                 inspection = Inspection(reader, self.run, result.outcome["error"]["error"])
                 repair = await inspection.find_repair()
                 if repair.valid:
-                    await self.note({"failure": result.outcome})  # a copy lacks the request, so an attempt would begin again
+                    await self.note(
+                        {"failure": result.outcome}
+                    )  # a copy lacks the request, so an attempt would begin again
                     await continue_from(reader, repair.valid)
                 if not repair.is_input_rejected or not await self.roll_back():
                     return False
@@ -155,11 +179,18 @@ class Execution:
                 earlier = await inspection.find_earlier_repair()
                 if not earlier.valid:
                     return False
-                log.warning("thread %s continues without its last step, which its state class rejects", self.run["thread_id"])
+                log.warning(
+                    "thread %s continues without its last step, which its state class rejects",
+                    self.run["thread_id"],
+                )
                 await continue_from(reader, earlier.valid)
                 return True
         except Exception as error:  # a graph factory that keeps failing must not keep the run open
-            log.warning("cannot check the state of thread %s: %s", self.run["thread_id"], failure_of(error)["error"]["error"])
+            log.warning(
+                "cannot check the state of thread %s: %s",
+                self.run["thread_id"],
+                failure_of(error)["error"]["error"],
+            )
             return False
 
 

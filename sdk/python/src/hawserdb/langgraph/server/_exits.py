@@ -46,13 +46,17 @@ def catching_exits() -> Iterator[None]:
 
 def catch_exits_of_tasks(loop: asyncio.AbstractEventLoop) -> None:
     """Extend :func:`catching_exits` to the tasks of a loop."""
-    create: Any = loop.get_task_factory() or (lambda loop, work, **options: asyncio.Task(work, loop=loop, **options))
+    create: Any = loop.get_task_factory() or (
+        lambda loop, work, **options: asyncio.Task(work, loop=loop, **options)
+    )
 
     def create_task(loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
         if not _is_in_graph.get():
             return create(loop, work, **options)
         task = create(loop, _without_exit(work), **options)
-        task.add_done_callback(lambda _: work.close())  # a task that is cancelled before its start never awaits the work
+        task.add_done_callback(
+            lambda _: work.close()
+        )  # a task that is cancelled before its start never awaits the work
         return task
 
     loop.set_task_factory(create_task)

@@ -26,8 +26,13 @@ from ..._base.signatures import signature_of
 from ...errors import Invalid
 from ._wire import Json, pick
 
-CONFIG_NAME = re.compile("_*((run|runnable|graph)_?)?(cfg|conf|config|configuration)_*", re.IGNORECASE)
-KNOWN_TYPES = {"ServerRuntime": ServerRuntime, "RunnableConfig": RunnableConfig}  # often imported only for type checkers
+CONFIG_NAME = re.compile(
+    "_*((run|runnable|graph)_?)?(cfg|conf|config|configuration)_*", re.IGNORECASE
+)
+KNOWN_TYPES = {
+    "ServerRuntime": ServerRuntime,
+    "RunnableConfig": RunnableConfig,
+}  # often imported only for type checkers
 
 
 class Factory:
@@ -41,7 +46,11 @@ class Factory:
         """The name of the only parameter, if that parameter keeps its default. Other servers pass the config to it."""
         self._kinds: dict[str, str] = {}
         self._parameters = signature_of(function).parameters.values()
-        named = [each for each in self._parameters if each.kind not in (each.VAR_KEYWORD, each.VAR_POSITIONAL)]
+        named = [
+            each
+            for each in self._parameters
+            if each.kind not in (each.VAR_KEYWORD, each.VAR_POSITIONAL)
+        ]
         annotations = {each.name: _resolved(function, each.annotation) for each in named}
         for name, annotation in annotations.items():
             self._classify(name, annotation)
@@ -61,10 +70,15 @@ class Factory:
 
     def _classify(self, name: str, annotation: Any) -> None:
         """Record the kind of a parameter whose annotation or name is unambiguous."""
-        is_runtime, is_config = ("ServerRuntime" in str(annotation), "RunnableConfig" in str(annotation))
+        is_runtime, is_config = (
+            "ServerRuntime" in str(annotation),
+            "RunnableConfig" in str(annotation),
+        )
         if is_runtime or (name == "runtime" and not is_config):
             self._kinds[name] = "runtime"
-            generic = (each for each in _members(annotation) if typing.get_origin(each) is ServerRuntime)
+            generic = (
+                each for each in _members(annotation) if typing.get_origin(each) is ServerRuntime
+            )
             self.context_schema = next((typing.get_args(each)[0] for each in generic), None)
         elif is_config or name == "config":
             self._kinds[name] = "config"
@@ -76,8 +90,14 @@ class Factory:
 
     async def call(self, stack: contextlib.AsyncExitStack, config: Json, runtime: object) -> Any:
         """Return the factory's graph. If the factory is a context manager, ``stack`` closes it."""
-        arguments = {name: config if kind == "config" else runtime for name, kind in self._kinds.items()}
-        positional = [arguments.pop(each.name, each.default) for each in self._parameters if each.kind is each.POSITIONAL_ONLY]
+        arguments = {
+            name: config if kind == "config" else runtime for name, kind in self._kinds.items()
+        }
+        positional = [
+            arguments.pop(each.name, each.default)
+            for each in self._parameters
+            if each.kind is each.POSITIONAL_ONLY
+        ]
         graph = self.function(*positional, **arguments)
         if inspect.isawaitable(graph):
             graph = await graph
@@ -88,7 +108,9 @@ class Factory:
         if isinstance(graph, StateGraph):
             graph = graph.compile()
         if not isinstance(graph, Pregel):
-            raise TypeError(f"the graph factory has returned a value of the class {type(graph).__name__}; return a graph")
+            raise TypeError(
+                f"the graph factory has returned a value of the class {type(graph).__name__}; return a graph"
+            )
         return graph
 
 
@@ -99,7 +121,9 @@ def _resolved(function: Any, annotation: Any) -> Any:
     module = inspect.getmodule(function := inspect.unwrap(function))
     names = {**KNOWN_TYPES, **getattr(function, "__globals__", vars(module) if module else {})}
     try:
-        return typing.get_type_hints(types.SimpleNamespace(__annotations__={"it": annotation}), names)["it"]
+        return typing.get_type_hints(
+            types.SimpleNamespace(__annotations__={"it": annotation}), names
+        )["it"]
     except Exception:  # an annotation can be any expression
         return annotation
 
@@ -120,7 +144,10 @@ def _accepts_dict(annotation: Any) -> bool:
     """Report whether an annotation is missing, is unresolved, or allows a dict."""
     kinds = (typing.get_origin(each) or each for each in _members(annotation))
     return any(
-        not isinstance(kind, type) or kind in (inspect.Parameter.empty, Any, object) or issubclass(kind, Mapping) for kind in kinds
+        not isinstance(kind, type)
+        or kind in (inspect.Parameter.empty, Any, object)
+        or issubclass(kind, Mapping)
+        for kind in kinds
     )
 
 
@@ -134,7 +161,10 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
     try:
         if is_model:
             return schema(**pick(configurable, schema.model_fields))
-        names = [*signature_of(schema).parameters, *(field.name for field in dataclasses.fields(schema))]
+        names = [
+            *signature_of(schema).parameters,
+            *(field.name for field in dataclasses.fields(schema)),
+        ]
         return schema(**_accepted(schema, pick(configurable, names)))
     except (TypeError, ValueError):
         return None
@@ -143,5 +173,7 @@ def typed_context(schema: Any, context: Json, configurable: Json) -> object:
 def _accepted(dataclass: type, context: Json) -> Json:
     """Return the entries of a context that a dataclass's constructor accepts. Pydantic accepts more than its signature lists."""
     parameters = signature_of(dataclass).parameters
-    takes_any_key = is_pydantic_dataclass(dataclass) or any(each.kind is each.VAR_KEYWORD for each in parameters.values())
+    takes_any_key = is_pydantic_dataclass(dataclass) or any(
+        each.kind is each.VAR_KEYWORD for each in parameters.values()
+    )
     return context if takes_any_key else pick(context, parameters)

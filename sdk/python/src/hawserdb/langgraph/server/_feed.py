@@ -36,14 +36,18 @@ async def stream_position(records: Records, thread_id: str) -> str:
 
 def open_seq(thread: Json) -> int:
     """Return a seq between the events of a thread's ended runs and those of its open and future runs."""
-    return SPAN * int(min(entry.get("first_attempt", thread["attempt"] + 1) for entry in thread["open"] or [{}]))
+    return SPAN * int(
+        min(entry.get("first_attempt", thread["attempt"] + 1) for entry in thread["open"] or [{}])
+    )
 
 
 async def final_values(call: Call, thread: Json, outcome: Json) -> Any:
     """Return the state at the end of a run, or the thread's newest state if that checkpoint is gone."""
     if checkpoint_id := outcome.get("checkpoint_id"):
         with contextlib.suppress(HTTPException):
-            return (await snapshot(call.backend, thread, call.caller, {"checkpoint_id": checkpoint_id})).values
+            return (
+                await snapshot(call.backend, thread, call.caller, {"checkpoint_id": checkpoint_id})
+            ).values
     return (await snapshot(call.backend, thread, call.caller)).values
 
 
@@ -57,7 +61,9 @@ def with_interrupts(values: Any, outcome: Json) -> Any:
 class Feed:
     """Yields batches of events. It ends if the thread is deleted, or stops matching the caller's filter."""
 
-    def __init__(self, call: Call, thread: Json, allowed: Filter, wants: Callable[[str], bool]) -> None:
+    def __init__(
+        self, call: Call, thread: Json, allowed: Filter, wants: Callable[[str], bool]
+    ) -> None:
         self._call, self._thread, self._allowed, self._wants = call, thread, allowed, wants
         self._decoder = EventDecoder(call.records, thread["thread_id"], wants)
         self._only = ""  # the only run to follow
@@ -74,17 +80,26 @@ class Feed:
     def of_thread(self, since: int) -> AsyncGenerator[list[Event]]:
         """Follow all runs, from the start of the run that contains a seq."""
         thread = self._thread
-        starts = [(SPAN * each.get("first_attempt", thread["attempt"] + 1), each) for each in (*thread["ended"], *thread["open"])]
+        starts = [
+            (SPAN * each.get("first_attempt", thread["attempt"] + 1), each)
+            for each in (*thread["ended"], *thread["open"])
+        ]
         self._seq = max((seq for seq, _ in starts if seq <= since), default=0)
         self._attempt = max(since // SPAN + bool(since % SPAN), 1)
-        return self._follow(next((entry["position"] for seq, entry in starts if seq == self._seq), ""))
+        return self._follow(
+            next((entry["position"] for seq, entry in starts if seq == self._seq), "")
+        )
 
     async def _follow(self, position: str) -> AsyncGenerator[list[Event]]:
         async with contextlib.aclosing(self._chunks(position)) as chunks:
             async for chunk in chunks:
                 for run_id in self._lost_runs(chunk):
                     yield await self._ending(run_id)
-                if chunk and self._only in ("", chunk["run"]) and chunk["attempt"] >= self._seq // SPAN:
+                if (
+                    chunk
+                    and self._only in ("", chunk["run"])
+                    and chunk["attempt"] >= self._seq // SPAN
+                ):
                     async for batch in self._batches(chunk):
                         yield batch
                 if self._only and not self._current:
@@ -112,8 +127,16 @@ class Feed:
     def _ended_runs(self) -> list[str]:
         """Return the runs that have ended according to the thread's record, and whose last event has not arrived."""
         if self._only:
-            return [] if any(entry["run_id"] == self._only for entry in self._thread["open"]) else [self._only]
-        return [entry["run_id"] for entry in self._thread["ended"] if entry["attempt"] * SPAN + END_NUMBER > self._seq]
+            return (
+                []
+                if any(entry["run_id"] == self._only for entry in self._thread["open"])
+                else [self._only]
+            )
+        return [
+            entry["run_id"]
+            for entry in self._thread["ended"]
+            if entry["attempt"] * SPAN + END_NUMBER > self._seq
+        ]
 
     def _lost_runs(self, chunk: Json | None) -> list[str]:
         """Return the runs whose last event cannot arrive after a chunk, or after a silence."""
@@ -125,16 +148,27 @@ class Feed:
         _, run = await self._call.records.find("runs", self._thread["thread_id"], run_id)
         outcome = run.get("outcome", REMOVED)
         listed = (entry["attempt"] for entry in self._thread["ended"] if entry["run_id"] == run_id)
-        self._seq, self._current = max(outcome["attempt"], self._seq // SPAN, *listed) * SPAN + END_NUMBER, ""
+        self._seq, self._current = (
+            max(outcome["attempt"], self._seq // SPAN, *listed) * SPAN + END_NUMBER,
+            "",
+        )
         millis = int(1000 * seconds_of((run or self._thread)["updated_at"]))
-        end = Event(run_id, run.get("protocol", "run"), millis, self._seq, END, encode(outcome).decode())
+        end = Event(
+            run_id, run.get("protocol", "run"), millis, self._seq, END, encode(outcome).decode()
+        )
         self._attempt = max(self._attempt, self._seq // SPAN + 1)
         lost = [gap(run_id, end.seq - 2)] if outcome["attempt"] else []
         if not self._wants("values"):
             return [*lost, end]
         values = with_interrupts(await final_values(self._call, self._thread, outcome), outcome)
-        await self._call.records.get("threads", self._thread["thread_id"], self._allowed)  # the id may have a new owner
-        return [*lost, end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()), end]
+        await self._call.records.get(
+            "threads", self._thread["thread_id"], self._allowed
+        )  # the id may have a new owner
+        return [
+            *lost,
+            end._replace(seq=end.seq - 1, mode="values", text=encode(values).decode()),
+            end,
+        ]
 
     async def _chunks(self, position: str) -> AsyncGenerator[Json | None]:
         """Yield the stream's chunks, and None whenever no events of ended runs are to be expected."""
@@ -144,28 +178,38 @@ class Feed:
             while True:
                 timeout = LATE if self._ended_runs() else check_at - time.monotonic()
                 async with background(queue.get()) as getting:
-                    await asyncio.wait([getting, reading], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+                    await asyncio.wait(
+                        [getting, reading], timeout=timeout, return_when=asyncio.FIRST_COMPLETED
+                    )
                 if getting.cancelled() and reading.done():
                     reading.result()
                     return
                 yield None if getting.cancelled() else getting.result()
                 if time.monotonic() >= check_at:
-                    if self._only and not self._seq:  # a run that was cancelled in the queue has no events
+                    if (
+                        self._only and not self._seq
+                    ):  # a run that was cancelled in the queue has no events
                         yield None
                     try:
-                        _, self._thread = await records.get("threads", self._thread["thread_id"], self._allowed)
+                        _, self._thread = await records.get(
+                            "threads", self._thread["thread_id"], self._allowed
+                        )
                     except HTTPException:
                         return
                     check_at = time.monotonic() + PERIOD
 
     async def _read(self, position: str, queue: asyncio.Queue[Json]) -> None:
         try:
-            async with self._call.records.agent("work", self._thread["thread_id"]).follow_stream(after=position) as reader:
+            async with self._call.records.agent("work", self._thread["thread_id"]).follow_stream(
+                after=position
+            ) as reader:
                 async for event in reader:
                     if event.type == "chunk":
                         await queue.put(event.value)
         except HawserError as error:
             if error.code != "compacted" or not position:
                 raise
-            await self._call.records.get("threads", self._thread["thread_id"], self._allowed)  # the id may have a new owner
+            await self._call.records.get(
+                "threads", self._thread["thread_id"], self._allowed
+            )  # the id may have a new owner
             await self._read("", queue)

@@ -35,7 +35,9 @@ def is_loopback(host: str) -> bool:
 
 def _own_cors(project: Project) -> Json:
     """Return the options in ``http.cors``, or else those of a CORSMiddleware in ``http.app``."""
-    for kind, args, options in project.app.user_middleware if project.app and not project.cors else ():
+    for kind, args, options in (
+        project.app.user_middleware if project.app and not project.cors else ()
+    ):
         if kind is CORSMiddleware:
             given = inspect.signature(CORSMiddleware).bind_partial(None, *args, **options).arguments
             return {name: value for name, value in given.items() if name != "app"}
@@ -47,23 +49,42 @@ def _cors_options(project: Project, allow_origins: Sequence[str]) -> Json:
     own = _own_cors(project)
     options = {"allow_methods": ["*"], "allow_headers": ["*"], **own}
     origins = own.get("allow_origins", ())
-    named = [origin for origin in ([origins] if isinstance(origins, str) else origins) if project.auth or origin != "*"]
+    named = [
+        origin
+        for origin in ([origins] if isinstance(origins, str) else origins)
+        if project.auth or origin != "*"
+    ]
     options["allow_origins"] = [origin.removesuffix("/") for origin in (*named, *allow_origins)]
     options["expose_headers"] = [*own.get("expose_headers", ()), *EXPOSED]
-    return options if project.auth and own else {**options, "allow_origin_regex": f"https?://{LOCAL_HOST}"}
+    return (
+        options
+        if project.auth and own
+        else {**options, "allow_origin_regex": f"https?://{LOCAL_HOST}"}
+    )
 
 
 def _check_size(size: int) -> None:
     if size > MAX_BODY:
-        raise HTTPException(413, f"the request exceeds {MAX_BODY >> 20} MiB; pass large files by URL")
+        raise HTTPException(
+            413, f"the request exceeds {MAX_BODY >> 20} MiB; pass large files by URL"
+        )
 
 
 class Guard:
     """The middleware in front of all routes."""
 
-    def __init__(self, app: ASGIApp, project: Project, allow_unauthenticated: bool, allow_origins: Sequence[str]) -> None:
+    def __init__(
+        self,
+        app: ASGIApp,
+        project: Project,
+        allow_unauthenticated: bool,
+        allow_origins: Sequence[str],
+    ) -> None:
         self._cors = CORSMiddleware(app, **_cors_options(project, allow_origins))
-        self._has_auth, self._is_local = bool(project.auth), not (project.auth or allow_unauthenticated)
+        self._has_auth, self._is_local = (
+            bool(project.auth),
+            not (project.auth or allow_unauthenticated),
+        )
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve or refuse a request."""
@@ -84,16 +105,32 @@ class Guard:
             await self._cors(scope, receive_limited, send)
 
     def _check(self, scope: Scope, headers: Headers) -> None:
-        host, origin, peer = headers.get("host", "").lower(), headers.get("origin"), scope.get("client")
+        host, origin, peer = (
+            headers.get("host", "").lower(),
+            headers.get("origin"),
+            scope.get("client"),
+        )
         # Another site can point its own name at this machine, so the name must be local too.
-        if self._is_local and not (re.fullmatch(LOCAL_HOST, host) and (not peer or is_loopback(peer[0]))):
-            raise HTTPException(403, "without auth in langgraph.json, only localhost is served; see --allow-unauthenticated")
+        if self._is_local and not (
+            re.fullmatch(LOCAL_HOST, host) and (not peer or is_loopback(peer[0]))
+        ):
+            raise HTTPException(
+                403,
+                "without auth in langgraph.json, only localhost is served; see --allow-unauthenticated",
+            )
         if origin:
-            is_foreign = origin.partition("://")[2] != host and not self._cors.is_allowed_origin(origin)
+            is_foreign = origin.partition("://")[2] != host and not self._cors.is_allowed_origin(
+                origin
+            )
         else:
             is_foreign = not self._has_auth and headers.get("sec-fetch-site") == "cross-site"
         if is_foreign:
-            raise HTTPException(403, "the request comes from a page of another site; allow that site with --allow-origin")
-        if scope["type"] == "http" and headers.get("upgrade", "").lower() == "websocket":  # the ASGI server has no WebSockets
+            raise HTTPException(
+                403,
+                "the request comes from a page of another site; allow that site with --allow-origin",
+            )
+        if (
+            scope["type"] == "http" and headers.get("upgrade", "").lower() == "websocket"
+        ):  # the ASGI server has no WebSockets
             raise unsupported("the transport websocket")
         _check_size(int(headers.get("content-length", 0)))

@@ -14,7 +14,9 @@ from .._request import UNSTORED
 from ._wire import Json, listed
 
 DEFAULT_INCLUDES = ("x-*",)
-API_KEY = "x-api-key"  # every client sends its LangSmith key in this header, so the default omits it
+API_KEY = (
+    "x-api-key"  # every client sends its LangSmith key in this header, so the default omits it
+)
 # The server and the saver read these keys of ``configurable``. A header must neither set them, nor hide them from checkpoints.
 SERVER_KEYS = ("thread_id", "run_id", "task_id", "assistant_id", "graph_id", "thread_tags")
 
@@ -23,11 +25,15 @@ def _matches(name: str, patterns: Sequence[str]) -> bool:
     return any(fnmatch.fnmatchcase(name, pattern.lower()) for pattern in patterns)
 
 
-def select_headers(headers: Headers, includes: Sequence[str] | None, excludes: Sequence[str] | None) -> Json:
+def select_headers(
+    headers: Headers, includes: Sequence[str] | None, excludes: Sequence[str] | None
+) -> Json:
     """Return the headers that ``http.configurable_headers`` selects, with names in lower case."""
     if includes is None:
         includes, excludes = DEFAULT_INCLUDES, (*(excludes or ()), API_KEY)
-    names = [name for name in headers if _matches(name, includes) and not _matches(name, excludes or ())]
+    names = [
+        name for name in headers if _matches(name, includes) and not _matches(name, excludes or ())
+    ]
     return {name: ", ".join(headers.getlist(name)) for name in names if name not in SERVER_KEYS}
 
 
@@ -40,8 +46,14 @@ def with_headers(configurable: Json, headers: Json) -> Json:
 def merge_headers(request: Json, headers: Json) -> Json:
     """Put headers into the ``configurable`` of a run's request, for its authorization handler. Return the added entries."""
     configurable = request["config"]["configurable"]
-    names = listed(configurable.pop(UNSTORED, []))  # RemoteGraph forwards the headers of its own run
-    forwarded = {name: value for name, value in configurable.items() if name in names and name not in SERVER_KEYS}
+    names = listed(
+        configurable.pop(UNSTORED, [])
+    )  # RemoteGraph forwards the headers of its own run
+    forwarded = {
+        name: value
+        for name, value in configurable.items()
+        if name in names and name not in SERVER_KEYS
+    }
     added = {name: value for name, value in headers.items() if configurable.get(name) != value}
     configurable.update(added)
     return {**forwarded, **added}

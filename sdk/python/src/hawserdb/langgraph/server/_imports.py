@@ -24,10 +24,15 @@ from ._config import Config
 
 JAVASCRIPT = (".js", ".jsx", ".mjs", ".cjs", ".ts", ".tsx", ".mts", ".cts")
 OTHER_SERVERS = {  # the packages that work only inside another server
-    **dict.fromkeys(("langgraph_api", "langgraph_runtime", "langgraph_runtime_inmem"), "LangGraph's licensed server"),
+    **dict.fromkeys(
+        ("langgraph_api", "langgraph_runtime", "langgraph_runtime_inmem"),
+        "LangGraph's licensed server",
+    ),
     "aegra_api": "Aegra",
 }
-PUBLIC_APIS = "use get_client() of langgraph_sdk, get_store() of langgraph.config, and request.user instead"
+PUBLIC_APIS = (
+    "use get_client() of langgraph_sdk, get_store() of langgraph.config, and request.user instead"
+)
 OTHER_IMPORT = re.compile(rf"^\s*(?:from|import)\s+({'|'.join(OTHER_SERVERS)})\b", re.MULTILINE)
 
 
@@ -60,7 +65,9 @@ def extend_path(config: Config) -> None:
     for folder in local_folders(config):
         if folder != config.folder and (folder / "__init__.py").exists():
             _add_path(folder.parent)
-            sys.path.append(str(folder))  # last, so that agent/agent.py does not hide its own package
+            sys.path.append(
+                str(folder)
+            )  # last, so that agent/agent.py does not hide its own package
         for root in (folder, folder / "src"):
             if root.is_dir():
                 _add_path(root)
@@ -74,8 +81,14 @@ def _add_path(folder: pathlib.Path) -> None:
 def imports_of_other_servers(config: Config) -> Iterator[str]:
     """Yield a note for each loaded module of the project that imports another server, also within a function."""
     roots = tuple(f"{folder}{os.sep}" for folder in local_folders(config))
-    files = (vars(module).get("__file__") for module in list(sys.modules.values()) if type(module) is types.ModuleType)
-    for file in sorted({file for file in files if file and file.startswith(roots) and "site-packages" not in file}):
+    files = (
+        vars(module).get("__file__")
+        for module in list(sys.modules.values())
+        if type(module) is types.ModuleType
+    )
+    for file in sorted(
+        {file for file in files if file and file.startswith(roots) and "site-packages" not in file}
+    ):
         with contextlib.suppress(OSError):
             if found := OTHER_IMPORT.search(pathlib.Path(file).read_text(errors="replace")):
                 server = OTHER_SERVERS[found[1]]
@@ -93,15 +106,23 @@ class Importer:
         """Return the object at ``./file.py:name`` or ``module:name``. Raise Invalid with the cause and a remedy."""
         source, _, name = path.rpartition(":")
         if (source or name).endswith(JAVASCRIPT):
-            raise Invalid("JavaScript is not supported; remove the entry, and serve that code with another server")
+            raise Invalid(
+                "JavaScript is not supported; remove the entry, and serve that code with another server"
+            )
         if not source:
             raise Invalid(f"{path!r} must have the form ./file.py:name or module:name")
         if source in self._failures:
             raise Invalid(self._failures[source])
         try:
             is_file = source.endswith(".py")
-            module = _import_file((self._folder / source).resolve()) if is_file else importlib.import_module(source)
-            found = getattr(module, name, module)  # a module's __getattr__ can import further modules
+            module = (
+                _import_file((self._folder / source).resolve())
+                if is_file
+                else importlib.import_module(source)
+            )
+            found = getattr(
+                module, name, module
+            )  # a module's __getattr__ can import further modules
         except _BadPath as error:
             raise Invalid(str(error)) from None
         except (Exception, SystemExit) as error:
@@ -113,15 +134,27 @@ class Importer:
 
     def _describe(self, error: BaseException) -> str:
         """Return the cause of a failed import, with its place in the project and a remedy."""
-        places = [(pathlib.Path(frame.filename), frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
+        places = [
+            (pathlib.Path(frame.filename), frame.lineno)
+            for frame in traceback.extract_tb(error.__traceback__)
+        ]
         if isinstance(error, SyntaxError) and error.filename and error.filename.endswith(".py"):
             file = pathlib.Path(error.filename)  # the traceback ends in the importing module
             name = file.relative_to(self._folder) if file.is_relative_to(self._folder) else file
             return f"{name}, line {error.lineno}, raises {type(error).__name__}: {error.msg}; correct the code"
-        own = [(file, line) for file, line in places if file.is_relative_to(self._folder) and "site-packages" not in file.parts]
-        where = f"{own[-1][0].relative_to(self._folder)}, line {own[-1][1]}," if own else "the import"
+        own = [
+            (file, line)
+            for file, line in places
+            if file.is_relative_to(self._folder) and "site-packages" not in file.parts
+        ]
+        where = (
+            f"{own[-1][0].relative_to(self._folder)}, line {own[-1][1]}," if own else "the import"
+        )
         missing = (error.name or "") if isinstance(error, ModuleNotFoundError) else ""
-        for package in (missing.partition(".")[0], *(part for file, _ in places for part in file.parts)):
+        for package in (
+            missing.partition(".")[0],
+            *(part for file, _ in places for part in file.parts),
+        ):
             if server := OTHER_SERVERS.get(package):
                 return f"{where} needs {package}, which is a part of {server}; {PUBLIC_APIS}"
         if missing and "." not in missing:
@@ -129,7 +162,9 @@ class Importer:
         elif isinstance(error, ImportError):
             remedy = "correct the import, or install a release of that package that has the name and supports LangGraph 1.2 or 1.3"
         else:
-            remedy = "set the variables and create the files that this code needs, or correct the code"
+            remedy = (
+                "set the variables and create the files that this code needs, or correct the code"
+            )
         return f"{where} raises {type(error).__name__}: {' '.join(str(error).split()).rstrip('.')}; {remedy}"
 
 
@@ -140,21 +175,31 @@ class _BadPath(Exception):
 def _import_file(file: pathlib.Path) -> object:
     """Import a file under its ordinary name, because checkpoints name the modules of their classes."""
     if not file.is_file():
-        raise _BadPath(f"{file} does not exist; correct the path, which is relative to the project's JSON file")
+        raise _BadPath(
+            f"{file} does not exist; correct the path, which is relative to the project's JSON file"
+        )
     outside_package = [folder for folder in file.parents if not (folder / "__init__.py").exists()]
-    for root in (*(folder for folder in outside_package if str(folder) in sys.path), outside_package[0], file.parent):
+    for root in (
+        *(folder for folder in outside_package if str(folder) in sys.path),
+        outside_package[0],
+        file.parent,
+    ):
         _add_path(root)
         parts = file.relative_to(root).with_suffix("").parts
         if not any("." in part for part in parts) and _is_found_in(root, parts[0]):
             module = importlib.import_module(".".join(parts).removesuffix(".__init__"))
             if pathlib.Path(module.__file__ or "").resolve() == file:
                 return module
-    raise _BadPath(f"cannot import {file}, because its name contains a dot or belongs to another module; rename the file")
+    raise _BadPath(
+        f"cannot import {file}, because its name contains a dot or belongs to another module; rename the file"
+    )
 
 
 def _is_found_in(root: pathlib.Path, name: str) -> bool:
     """Report whether Python imports a top-level module or package from a folder."""
     if not (spec := importlib.util.find_spec(name)):
         return False
-    paths = spec.submodule_search_locations or ([spec.origin] if spec.origin and spec.has_location else [])
+    paths = spec.submodule_search_locations or (
+        [spec.origin] if spec.origin and spec.has_location else []
+    )
     return any(pathlib.Path(path).resolve().parent == root for path in paths)

@@ -27,7 +27,10 @@ MAX_QUERY = 3  # tags in one query, besides the status
 
 def required_by(allowed: Filter) -> Json:
     """Return metadata whose tags each record within a filter has."""
-    return {**{key: listed(value) for key, value in allowed.contained.items() if value != []}, **allowed.equal}
+    return {
+        **{key: listed(value) for key, value in allowed.contained.items() if value != []},
+        **allowed.equal,
+    }
 
 
 def only_strings(metadata: Json) -> Json:
@@ -36,13 +39,21 @@ def only_strings(metadata: Json) -> Json:
 
 
 def _tags(metadata: Json, keys: Iterable[str]) -> list[str]:
-    return list(dict.fromkeys(tag for key in keys if key in metadata for tag in _tags_of(key, metadata[key])))
+    return list(
+        dict.fromkeys(
+            tag for key in keys if key in metadata for tag in _tags_of(key, metadata[key])
+        )
+    )
 
 
 def _tags_of(key: str, value: object) -> list[str]:
     if isinstance(value, str):
         text = f"{key}={value}"
-        return [text if len(text) <= MAX_TAG and text.isascii() and text.isprintable() else _digest(text)]
+        return [
+            text
+            if len(text) <= MAX_TAG and text.isascii() and text.isprintable()
+            else _digest(text)
+        ]
     parts = [[item] for item in value] if isinstance(value, list) and value else [value]
     return ["#" + _digest(json.dumps([key, _normalized(part)], sort_keys=True)) for part in parts]
 
@@ -82,13 +93,17 @@ def metadata_tags(metadata: Json, filter_keys: Sequence[str]) -> list[str]:
 
 def outdated_tags(required: Json, filter_keys: Sequence[str]) -> list[str]:
     """Return the tags of the records that were saved before the keys of a filter were known."""
-    known = max((number + 1 for number, key in enumerate(filter_keys) if key in required), default=0)
+    known = max(
+        (number + 1 for number, key in enumerate(filter_keys) if key in required), default=0
+    )
     return [OVERFLOW, *(f"{PARTIAL}:{number}" for number in range(known))]
 
 
 def queries_for(required: Json, wanted: Json, filter_keys: Sequence[str]) -> list[list[str]]:
     """Return queries that together find all records with the values of a filter and a search, or none if no tag applies."""
-    tags = list(dict.fromkeys([*_tags(required, required), *_tags(wanted, only_strings(wanted))]))[:MAX_QUERY]
+    tags = list(dict.fromkeys([*_tags(required, required), *_tags(wanted, only_strings(wanted))]))[
+        :MAX_QUERY
+    ]
     if not tags:
         return []
     certain, single = _tags(required, filter_keys), _tags(_without_lists(required), filter_keys)

@@ -22,17 +22,25 @@ from ._thread_parts import thread_parts
 from ._wire import Json, listed, pick
 
 
-async def invoke(backend: Backend, run: Json, caller: Caller, *, continues: bool) -> AsyncGenerator[Part]:
+async def invoke(
+    backend: Backend, run: Json, caller: Caller, *, continues: bool
+) -> AsyncGenerator[Part]:
     """Run the graph, and yield its events and ``PAUSED``. ``continues`` means that the thread has stored the run's input."""
     request = run["request"]
     ids = pick(run, IDS)
-    checkpoint = {} if "resume" in request["command"] else request["checkpoint"]  # release 0.4.0 has admitted both
-    config = config_for(request["config"], caller, {**ids, **(CONTINUE if continues else checkpoint)})
+    checkpoint = (
+        {} if "resume" in request["command"] else request["checkpoint"]
+    )  # release 0.4.0 has admitted both
+    config = config_for(
+        request["config"], caller, {**ids, **(CONTINUE if continues else checkpoint)}
+    )
     config["metadata"] = {**config.get("metadata", {}), **run["metadata"], **ids}
     if not continues:
         config["run_id"] = uuid.UUID(run["run_id"])  # the id of the trace
     arguments = {"input": None if continues else _input(request), "config": config}
-    arguments["durability"] = backend.project.config.durability if request.get("checkpoint_during", True) else "exit"
+    arguments["durability"] = (
+        backend.project.config.durability if request.get("checkpoint_during", True) else "exit"
+    )
     arguments |= pick(request, ("interrupt_before", "interrupt_after", "durability"))
     if arguments["input"] is None or request["command"]:
         yield PAUSED
@@ -56,9 +64,18 @@ async def _assistant_defaults(backend: Backend, run: Json) -> Json:
 async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]:
     """Yield the events of a graph, and then the final values that its checkpoints omit."""
     modes = set(listed(run["request"].get("stream_mode") or "values"))
-    names = [name for name in listed(graph.output_channels) if isinstance(graph.channels.get(name), UntrackedValue)]
+    names = [
+        name
+        for name in listed(graph.output_channels)
+        if isinstance(graph.channels.get(name), UntrackedValue)
+    ]
     if run["protocol"] == "run":
-        parts = run_parts(graph, arguments, modes | {"values"} if names else modes, run["request"].get("stream_subgraphs", False))
+        parts = run_parts(
+            graph,
+            arguments,
+            modes | {"values"} if names else modes,
+            run["request"].get("stream_subgraphs", False),
+        )
     else:
         parts = thread_parts(graph, arguments)
     untracked: Json = {}
@@ -75,8 +92,13 @@ async def _parts(graph: Any, arguments: Json, run: Json) -> AsyncGenerator[Part]
 def _input(request: Json) -> object:
     if not (command := request["command"]):
         return request.get("input")
-    goto = [each if isinstance(each, str) else Send(each["node"], each.get("input")) for each in listed(command.get("goto", []))]
+    goto = [
+        each if isinstance(each, str) else Send(each["node"], each.get("input"))
+        for each in listed(command.get("goto", []))
+    ]
     update = command.get("update")
-    if isinstance(update, list) and all(isinstance(pair, list) and len(pair) == 2 for pair in update):
+    if isinstance(update, list) and all(
+        isinstance(pair, list) and len(pair) == 2 for pair in update
+    ):
         update = [tuple(pair) for pair in update]
     return Command(resume=command.get("resume"), update=update, goto=goto)

@@ -20,12 +20,20 @@ from ._wire import PAGE, Fields, Json, pick
 DELETE: Fields = {"namespace": [str], "key": str}
 PUT: Fields = {**DELETE, "value": dict, "index": (bool, [str]), "ttl": (int, float)}
 GET: Fields = {"namespace": str, "key": str, "refresh_ttl": bool}
-SEARCH: Fields = {**PAGE, "namespace_prefix": [str], "filter": dict, "query": str, "refresh_ttl": bool}
+SEARCH: Fields = {
+    **PAGE,
+    "namespace_prefix": [str],
+    "filter": dict,
+    "query": str,
+    "refresh_ttl": bool,
+}
 NAMESPACES: Fields = {**PAGE, "prefix": [str], "suffix": [str], "max_depth": range(1, 1000)}
 
 
 @contextlib.asynccontextmanager
-async def _authorized(call: Call, namespace: list[str], **defaults: object) -> AsyncIterator[tuple[tuple[str, ...], Json]]:
+async def _authorized(
+    call: Call, namespace: list[str], **defaults: object
+) -> AsyncIterator[tuple[tuple[str, ...], Json]]:
     """Yield the namespace and the options as the handler has left them."""
     value = {**defaults, **call.options, "namespace": tuple(namespace)}
     if await call.authorize(value) != ANY:
@@ -42,7 +50,9 @@ async def put(call: Call) -> None:
         if value["index"] and not call.backend.store.index_config:
             raise HTTPException(422, "index needs store.index in langgraph.json")
         index = None if value["index"] is True else value["index"]
-        await call.backend.store.aput(namespace, index=index, **pick(value, ("key", "value", "ttl")))
+        await call.backend.store.aput(
+            namespace, index=index, **pick(value, ("key", "value", "ttl"))
+        )
 
 
 async def get(call: Call) -> Response:
@@ -61,16 +71,28 @@ async def delete(call: Call) -> None:
 async def search(call: Call) -> Json:
     """Return a page of items."""
     defaults = {"filter": None, "query": None, "limit": 10, "offset": 0}
-    async with _authorized(call, call.options.get("namespace_prefix", []), **defaults) as (namespace, value):
+    async with _authorized(call, call.options.get("namespace_prefix", []), **defaults) as (
+        namespace,
+        value,
+    ):
         if value["query"] and not call.backend.store.index_config:
             raise HTTPException(422, "query needs store.index in langgraph.json")
-        items = await call.backend.store.asearch(namespace, **pick(value, (*defaults, "refresh_ttl")))
+        items = await call.backend.store.asearch(
+            namespace, **pick(value, (*defaults, "refresh_ttl"))
+        )
     return {"items": [item.dict() for item in items]}
 
 
 async def namespaces(call: Call) -> Json:
     """Return a page of namespaces."""
     defaults = {"max_depth": None, "limit": 100, "offset": 0}
-    async with _authorized(call, call.options.get("prefix", []), suffix=None, **defaults) as (prefix, value):
+    async with _authorized(call, call.options.get("prefix", []), suffix=None, **defaults) as (
+        prefix,
+        value,
+    ):
         suffix = tuple(value["suffix"] or ())
-        return {"namespaces": await call.backend.store.alist_namespaces(prefix=prefix, suffix=suffix, **pick(value, defaults))}
+        return {
+            "namespaces": await call.backend.store.alist_namespaces(
+                prefix=prefix, suffix=suffix, **pick(value, defaults)
+            )
+        }

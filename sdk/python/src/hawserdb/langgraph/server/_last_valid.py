@@ -24,7 +24,9 @@ def keep_last_valid(steps: Steps) -> None:
     def checking(metadata: Json) -> Iterator[None]:
         nonlocal save_previous
         is_result = metadata["source"] == "loop"
-        is_rejected = is_result and any(_rejects(model, steps.values(names)) for model, names in models.items())
+        is_rejected = is_result and any(
+            _rejects(model, steps.values(names)) for model, names in models.items()
+        )
         if is_rejected and save_previous:
             save_previous()
         yield

@@ -14,7 +14,11 @@ from ._events import Part
 from ._wire import Json, listed
 
 LIFECYCLE = "lifecycle"
-ALTERED = {"messages", "messages-tuple", "events"}  # the root graph's events in these modes change if subgraphs are streamed
+ALTERED = {
+    "messages",
+    "messages-tuple",
+    "events",
+}  # the root graph's events in these modes change if subgraphs are streamed
 
 
 class _Task(NamedTuple):
@@ -27,7 +31,10 @@ def check_lifecycle(options: Json) -> None:
     """Raise 422 if the mode ``lifecycle``, which needs the events of subgraphs, would alter another mode of a run."""
     modes = set(listed(options.get("stream_mode", [])))
     if LIFECYCLE in modes and modes & ALTERED and not options.get("stream_subgraphs"):
-        raise HTTPException(422, f"stream_mode lifecycle together with {min(modes & ALTERED)} needs stream_subgraphs")
+        raise HTTPException(
+            422,
+            f"stream_mode lifecycle together with {min(modes & ALTERED)} needs stream_subgraphs",
+        )
 
 
 def _tool_call_id(task_input: object) -> str | None:
@@ -50,7 +57,9 @@ class Lifecycle:
 
     def __init__(self) -> None:
         self._running: dict[str, _Task] = {}  # by id
-        self._open: dict[tuple[str, ...], _Task] = {}  # the calling task of each subgraph, by namespace
+        self._open: dict[
+            tuple[str, ...], _Task
+        ] = {}  # the calling task of each subgraph, by namespace
 
     def on_task(self, namespace: Sequence[str], task: Json) -> Iterator[Part]:
         """Yield the events that follow from the start or the result of a task."""
@@ -64,13 +73,19 @@ class Lifecycle:
         if namespace and namespace not in self._open and (caller := self._caller_of(namespace)):
             self._open[namespace] = caller
             yield self._event(namespace, {"event": "started"})
-        self._running[task["id"]] = _Task(task["id"], task["name"], _tool_call_id(task.get("input")))
+        self._running[task["id"]] = _Task(
+            task["id"], task["name"], _tool_call_id(task.get("input"))
+        )
 
     def _caller_of(self, namespace: tuple[str, ...]) -> _Task | None:
         """Return the task that has called a subgraph. With ``checkpointer=True``, the namespace has only that task's name."""
-        segment = next((each for each in reversed(namespace) if not each.isdecimal()), "")  # a repeated call adds a number
+        segment = next(
+            (each for each in reversed(namespace) if not each.isdecimal()), ""
+        )  # a repeated call adds a number
         name, _, task_id = segment.partition(":")
-        return self._running.get(task_id) or next((task for task in reversed(self._running.values()) if task.name == name), None)
+        return self._running.get(task_id) or next(
+            (task for task in reversed(self._running.values()) if task.name == name), None
+        )
 
     def on_failure(self, error: Exception) -> Iterator[Part]:
         """Yield the ends of the subgraphs that the failure of the run has stopped."""
@@ -79,4 +94,8 @@ class Lifecycle:
 
     def _event(self, namespace: tuple[str, ...], data: Json) -> Part:
         call_id = self._open[namespace].tool_call_id
-        return Part(LIFECYCLE, {**data, "namespace": namespace, **({"tool_call_id": call_id} if call_id else {})}, namespace)
+        return Part(
+            LIFECYCLE,
+            {**data, "namespace": namespace, **({"tool_call_id": call_id} if call_id else {})},
+            namespace,
+        )

@@ -19,7 +19,11 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from ._auth import Caller
 
 CALLER = "hawserdb.caller"  # the key in the scope of a local request; the value None means that it must be authenticated
-DEFAULT_KEYS = ("LANGGRAPH_API_KEY", "LANGSMITH_API_KEY", "LANGCHAIN_API_KEY")  # every client sends the first one that is set
+DEFAULT_KEYS = (
+    "LANGGRAPH_API_KEY",
+    "LANGSMITH_API_KEY",
+    "LANGCHAIN_API_KEY",
+)  # every client sends the first one that is set
 AUTOMATIC_HEADERS = re.compile(  # the headers that clients and tracing libraries add
     "host|accept|accept-encoding|connection|user-agent|content-(type|length)|cache-control|last-event-id|prefer|x-api-key"
     "|baggage|traceparent|tracestate|(langsmith|sentry)-trace|x-datadog-.*"
@@ -43,7 +47,9 @@ def acting_as(caller: Caller | None) -> Iterator[None]:
 def _has_credentials(headers: Headers) -> bool:
     """Report whether the project has given a key or a header to a client. ``authenticate`` can read any header."""
     defaults = {os.environ.get(name, "").strip().strip("\"'") for name in DEFAULT_KEYS}
-    return headers.get("x-api-key", "") not in {"", *defaults} or not all(map(AUTOMATIC_HEADERS.fullmatch, headers))
+    return headers.get("x-api-key", "") not in {"", *defaults} or not all(
+        map(AUTOMATIC_HEADERS.fullmatch, headers)
+    )
 
 
 class LocalApp:
@@ -56,6 +62,10 @@ class LocalApp:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve a request in an empty context, because LangGraph would otherwise use the config of the calling node."""
         check_run.get()()
-        caller = run_caller.get() or (None if _has_credentials(Headers(scope=scope)) else _app_caller.get())
-        serving = self.app({**scope, "root_path": "", "state": dict(self.state), CALLER: caller}, receive, send)
+        caller = run_caller.get() or (
+            None if _has_credentials(Headers(scope=scope)) else _app_caller.get()
+        )
+        serving = self.app(
+            {**scope, "root_path": "", "state": dict(self.state), CALLER: caller}, receive, send
+        )
         await contextvars.Context().run(asyncio.ensure_future, serving)

@@ -30,7 +30,9 @@ class Steps:
 
     def __init__(self, loop: Any) -> None:
         self._ref = weakref.ref(loop)
-        self.untracked = {name for name, spec in loop.specs.items() if isinstance(spec, UntrackedValue)}
+        self.untracked = {
+            name for name, spec in loop.specs.items() if isinstance(spec, UntrackedValue)
+        }
         """The names of the channels that no checkpoint contains."""
 
     @property
@@ -51,7 +53,11 @@ class Steps:
     def values(self, names: Sequence[str] | set[str]) -> Json:
         """Return the present values of channels, as far as they have one."""
         channels = self._loop.channels
-        return {name: channels[name].get() for name in names if name in channels and channels[name].is_available()}
+        return {
+            name: channels[name].get()
+            for name in names
+            if name in channels and channels[name].is_available()
+        }
 
     def set_values(self, values: Json) -> None:
         """Set the values of untracked channels."""
@@ -64,13 +70,21 @@ class Steps:
 
     def on_writes(self, change: Callable[[str, Writes], Writes]) -> None:
         """Pass the id and the writes of each ended task to a function, and continue with the writes that it returns."""
-        LoopHook(self._loop, "put_writes", lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)))
+        LoopHook(
+            self._loop,
+            "put_writes",
+            lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)),
+        )
 
-    def on_checkpoint(self, around: Callable[[Json], contextlib.AbstractContextManager[None]]) -> None:
+    def on_checkpoint(
+        self, around: Callable[[Json], contextlib.AbstractContextManager[None]]
+    ) -> None:
         """Create each checkpoint within a context. The argument is the metadata object that the checkpointer will receive."""
 
         def put(proceed: Callable[[Json], None], metadata: Json) -> None:
-            if metadata is self._loop.checkpoint_metadata:  # the graph exits, and saves the checkpoint of its last step
+            if (
+                metadata is self._loop.checkpoint_metadata
+            ):  # the graph exits, and saves the checkpoint of its last step
                 return proceed(metadata)
             with around(metadata):
                 return proceed(metadata)
@@ -105,7 +119,9 @@ class Steps:
             try:
                 getattr(loop, PUT_CHECKPOINT)(loop.checkpoint_metadata)
             finally:
-                getattr(loop, SNAPSHOTS).update(deltas)  # the last checkpoint would otherwise rely on writes before this one
+                getattr(loop, SNAPSHOTS).update(
+                    deltas
+                )  # the last checkpoint would otherwise rely on writes before this one
                 loop.checkpoint, loop.channels, loop.updated_channels = present
 
         return save

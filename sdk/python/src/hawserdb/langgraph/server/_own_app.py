@@ -21,7 +21,16 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from ._auth import SERVER, Caller
 from ._backend import Backend
-from ._dispatch import AUTHENTICATED, HEALTH, OWN_ROUTES, buffered, has_public_routes, identify, route_path, set_user
+from ._dispatch import (
+    AUTHENTICATED,
+    HEALTH,
+    OWN_ROUTES,
+    buffered,
+    has_public_routes,
+    identify,
+    route_path,
+    set_user,
+)
 from ._local import CALLER, acting_as
 from ._response import error_response
 
@@ -109,7 +118,14 @@ class OwnMiddleware:
 
 
 def _matches(route: BaseRoute, method: str, segments: list[str]) -> bool:
-    scope = {"type": "http", "method": method, "path": "/".join(segments), "root_path": "", "headers": [], "query_string": b""}
+    scope = {
+        "type": "http",
+        "method": method,
+        "path": "/".join(segments),
+        "root_path": "",
+        "headers": [],
+        "query_string": b"",
+    }
     return route.matches(scope)[0] is Match.FULL
 
 
@@ -117,7 +133,10 @@ def serves(app: Starlette, method: str, path: str) -> bool:
     """Report whether an application has a route or a mount for a request. One that matches any first segment does not count."""
     segments = path.split("/")
     other = ["", OTHER_SEGMENT, *segments[2:]]
-    return any(_matches(route, method, segments) and not _matches(route, method, other) for route in app.routes)
+    return any(
+        _matches(route, method, segments) and not _matches(route, method, other)
+        for route in app.routes
+    )
 
 
 def replaces(app: Starlette, method: str, path: str) -> bool:
@@ -128,7 +147,12 @@ def replaces(app: Starlette, method: str, path: str) -> bool:
     template = path.split("/")
     sample = [str(uuid.UUID(int=0)) if segment.startswith("{") else segment for segment in template]
     literals = [i for i, segment in enumerate(template) if segment and segment == sample[i]]
-    others = [[*sample, OTHER_SEGMENT], *([*sample[:i], OTHER_SEGMENT, *sample[i + 1 :]] for i in literals)]
+    others = [
+        [*sample, OTHER_SEGMENT],
+        *([*sample[:i], OTHER_SEGMENT, *sample[i + 1 :]] for i in literals),
+    ]
     return any(
-        _matches(route, method, sample) and not any(_matches(route, method, other) for other in others) for route in app.routes
+        _matches(route, method, sample)
+        and not any(_matches(route, method, other) for other in others)
+        for route in app.routes
     )

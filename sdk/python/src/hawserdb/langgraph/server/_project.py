@@ -45,7 +45,12 @@ class Project:
     def __init__(self, file: pathlib.Path, *, replace_storage: bool = False) -> None:
         findings = Findings()
         config = self.config = read_config(file, findings, replace_storage=replace_storage)
-        self.folder, self.http, self.cors, self.ttl = config.folder, config.http, config.http.cors, config.thread_ttl
+        self.folder, self.http, self.cors, self.ttl = (
+            config.folder,
+            config.http,
+            config.http.cors,
+            config.thread_ttl,
+        )
         self.notes = findings.notes
         self.store = dict(config.store)
         self.auth: Auth | None = None
@@ -53,12 +58,16 @@ class Project:
         self.graphs: dict[str, Pregel[Any, Any, Any, Any] | Factory] = {}
         self.paths = {name: entry.path for name, entry in config.graphs.items()}
         """The path of each graph, as the file has it."""
-        self.assistants = {name: _default_assistant(name, entry) for name, entry in config.graphs.items()}
+        self.assistants = {
+            name: _default_assistant(name, entry) for name, entry in config.graphs.items()
+        }
         """The default assistant of each graph, by the graph's name."""
         self._importer = Importer(self.folder)
         self._keys_by_problem: dict[str, list[str]] = {}
         self._load()
-        problems = [f"{', '.join(keys)}: {problem}" for problem, keys in self._keys_by_problem.items()]
+        problems = [
+            f"{', '.join(keys)}: {problem}" for problem, keys in self._keys_by_problem.items()
+        ]
         if findings.obstacles or problems:
             raise CannotStart.of([*findings.obstacles, *problems])
 
@@ -74,7 +83,9 @@ class Project:
         with self._checking("env"):
             load_environment(self.config)
         extend_path(self.config)
-        if self.config.auth is not None:  # Studio has no exemption here, and no OpenAPI document is served
+        if (
+            self.config.auth is not None
+        ):  # Studio has no exemption here, and no OpenAPI document is served
             with self._checking("auth.path"):
                 self.auth = check_auth(self._importer.load(self.config.auth))
         if index := self.store.get("index"):
@@ -112,7 +123,9 @@ class Project:
     def _load_app(self, path: str) -> Starlette:
         app = self._importer.load(path)
         if not isinstance(app, Starlette):
-            raise Invalid(f"{path} is no Starlette or FastAPI application; mount it in one, and name that application")
+            raise Invalid(
+                f"{path} is no Starlette or FastAPI application; mount it in one, and name that application"
+            )
         return app
 
     def _load_graph(self, name: str, path: str) -> Pregel[Any, Any, Any, Any] | Factory:
@@ -126,22 +139,32 @@ class Project:
             self._note_replaced_storage(name, graph)
             return graph
         if not callable(graph):
-            raise Invalid(f"{path} is neither a graph nor a function that returns a graph; call it in the node of a StateGraph")
+            raise Invalid(
+                f"{path} is neither a graph nor a function that returns a graph; call it in the node of a StateGraph"
+            )
         factory = Factory(graph)
         if factory.ignored:
             advice = "to receive the config, annotate it with RunnableConfig"
-            self.notes.append(f"the parameter {factory.ignored!r} of {path} keeps its default; {advice}")
+            self.notes.append(
+                f"the parameter {factory.ignored!r} of {path} keeps its default; {advice}"
+            )
         return factory
 
     def _note_replaced_storage(self, name: str, graph: Pregel[Any, Any, Any, Any]) -> None:
         saver = graph.checkpointer if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
         for own in (saver, graph.store):
-            if own is not None and not isinstance(own, (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)):
-                self.notes.append(f"Hawser replaces the {type(own).__name__} of the graph {name!r}, whose data is not visible")
+            if own is not None and not isinstance(
+                own, (InMemorySaver, InMemoryStore, HawserSaver, HawserStore)
+            ):
+                self.notes.append(
+                    f"Hawser replaces the {type(own).__name__} of the graph {name!r}, whose data is not visible"
+                )
 
     def default_assistant(self, name: str) -> Json | None:
         """Return the default assistant with an id or with the name of its graph."""
-        return self.assistants.get(name) or next((each for each in self.assistants.values() if each["assistant_id"] == name), None)
+        return self.assistants.get(name) or next(
+            (each for each in self.assistants.values() if each["assistant_id"] == name), None
+        )
 
 
 def _default_assistant(name: str, entry: GraphEntry) -> Json:

@@ -27,7 +27,16 @@ from ...aio import AsyncAgent, AsyncHawser
 from ...errors import Conflict, HawserError, NotFound, TooLarge
 from .._recovery import is_undeleted
 from ._auth import ANY, Filter
-from ._index import MAX_KEYS, WIDE, is_partial, metadata_tags, only_strings, outdated_tags, queries_for, required_by
+from ._index import (
+    MAX_KEYS,
+    WIDE,
+    is_partial,
+    metadata_tags,
+    only_strings,
+    outdated_tags,
+    queries_for,
+    required_by,
+)
 from ._reindex import reindex
 from ._wire import MAX_SCAN, Json, is_equal, seconds_of, timestamp_of
 
@@ -39,11 +48,16 @@ MAX_CONFLICTS = 50
 KEEP_LARGE = datetime.timedelta(hours=25)  # a stream keeps its events for 24 hours
 RECHECK = 60.0  # seconds after which the sweeper completes an interrupted deletion
 CLAIM_TIMEOUT = 30.0  # seconds
-MAX_THREAD_TAGS, MAX_THREAD_TAG = 15, 117  # items of thread_tags, and bytes of each; an open run has one further tag
+MAX_THREAD_TAGS, MAX_THREAD_TAG = (
+    15,
+    117,
+)  # items of thread_tags, and bytes of each; an open run has one further tag
 log = logging.getLogger("hawserdb")
 
 
-async def retried(change: Callable[[], Awaitable[T]], reload: Callable[[], Awaitable[None]] | None = None) -> T:
+async def retried(
+    change: Callable[[], Awaitable[T]], reload: Callable[[], Awaitable[None]] | None = None
+) -> T:
     """Repeat a function that saves records until no other writer interferes. It loads them itself, or ``reload`` does."""
     for attempt in range(MAX_CONFLICTS):
         with contextlib.suppress(Conflict):
@@ -57,9 +71,13 @@ async def retried(change: Callable[[], Awaitable[T]], reload: Callable[[], Await
 def contains(value: Any, part: Any) -> bool:
     """Report whether a JSON value contains the fields and items of another."""
     if isinstance(part, dict):
-        return isinstance(value, dict) and all(key in value and contains(value[key], item) for key, item in part.items())
+        return isinstance(value, dict) and all(
+            key in value and contains(value[key], item) for key, item in part.items()
+        )
     if isinstance(part, list):
-        return isinstance(value, list) and all(any(contains(each, item) for each in value) for item in part)
+        return isinstance(value, list) and all(
+            any(contains(each, item) for each in value) for item in part
+        )
     return is_equal(value, part)
 
 
@@ -85,7 +103,10 @@ def thread_tags(config: Json) -> list[str]:
         return []
     if not (isinstance(tags, list) and len(tags) <= MAX_THREAD_TAGS and all(map(_is_tag, tags))):
         limits = f"at most {MAX_THREAD_TAGS} printable strings of 1 to {MAX_THREAD_TAG} bytes"
-        raise HTTPException(422, f'config.configurable.thread_tags must be a list of {limits}, such as ["user=anna"]')
+        raise HTTPException(
+            422,
+            f'config.configurable.thread_tags must be a list of {limits}, such as ["user=anna"]',
+        )
     return tags
 
 
@@ -153,7 +174,11 @@ class Records:
         ``due`` sets the time at which the sweeper checks the record. Without ``is_update``, the record keeps its ``updated_at``.
         """
         own_tags, own_order = await self._index(agent, record, is_update=is_update)
-        states, tags, order = {agent: record, **(others or {})}, {agent: own_tags}, {agent: own_order}
+        states, tags, order = (
+            {agent: record, **(others or {})},
+            {agent: own_tags},
+            {agent: own_order},
+        )
         tags |= {other: run_tags(state) for other, state in states.items() if "outcome" in state}
         if due:
             timer, _ = await self.find(DUE, agent.name.removeprefix(PREFIX + "/"))
@@ -167,7 +192,12 @@ class Records:
         """Save a thread, and atomically notify its worker."""
         tags, order = await self._index(agent, thread)
         try:
-            await agent.save(thread, tags=tags, order=order, send=[(self.agent("work", thread["thread_id"]).name, {})])
+            await agent.save(
+                thread,
+                tags=tags,
+                order=order,
+                send=[(self.agent("work", thread["thread_id"]).name, {})],
+            )
         except NotFound:
             await self._create_work(thread["thread_id"])
             raise Conflict("the thread's record has changed") from None
@@ -184,17 +214,25 @@ class Records:
 
     async def _create_work(self, thread_id: str) -> None:
         """Create the served agent of a thread that was restored without that agent."""
-        async with self.agent("work", thread_id).claim(timeout=CLAIM_TIMEOUT) as own:  # an agent stays fenced after its deletion
+        async with self.agent("work", thread_id).claim(
+            timeout=CLAIM_TIMEOUT
+        ) as own:  # an agent stays fenced after its deletion
             agent, thread = await self.find("threads", thread_id)
             if thread and not thread.get("is_deleted") and not own.head:
                 await self.save(agent, thread, {own: {}}, is_update=False)
 
-    async def create_run(self, thread_agent: AsyncAgent, thread: Json, agent: AsyncAgent, run: Json) -> None:
+    async def create_run(
+        self, thread_agent: AsyncAgent, thread: Json, agent: AsyncAgent, run: Json
+    ) -> None:
         """Create the record of a run. Raise Conflict if the thread has changed since it was loaded, or was erased."""
         try:
-            await self.hawser.save_all({thread_agent: thread, agent: run}, tags={agent: run_tags(run)})
+            await self.hawser.save_all(
+                {thread_agent: thread, agent: run}, tags={agent: run_tags(run)}
+            )
         except TooLarge:
-            await self.hawser.save_all({thread_agent: thread, agent: {}}, tags={agent: run_tags(run)})
+            await self.hawser.save_all(
+                {thread_agent: thread, agent: {}}, tags={agent: run_tags(run)}
+            )
             await agent.save(run)
 
     async def open_large(self, thread_id: str, run_id: str, mode: str) -> AsyncAgent:
@@ -204,7 +242,11 @@ class Records:
             agent: Any = self.agent("large", thread_id, mode)
             await agent.load(as_=bytes, default=b"")
             thread_agent, thread = await self.find("threads", thread_id)
-            entries = [*thread["open"], *thread["ended"]] if thread and not thread.get("is_deleted") else []
+            entries = (
+                [*thread["open"], *thread["ended"]]
+                if thread and not thread.get("is_deleted")
+                else []
+            )
             if all(entry["run_id"] != run_id for entry in entries):
                 raise NotFound(f"thread {thread_id} no longer has run {run_id}")
             if not agent.head:
@@ -216,13 +258,18 @@ class Records:
     async def set_retention(self) -> None:
         """Make the cluster remove large events with their streams, and the requests of ended runs, which can contain secrets."""
         try:
-            await self.hawser.set_retention(f"{PREFIX}/large", keep_within=KEEP_LARGE, expire_after=KEEP_LARGE)
+            await self.hawser.set_retention(
+                f"{PREFIX}/large", keep_within=KEEP_LARGE, expire_after=KEEP_LARGE
+            )
             for kind in ("runs", "work", "crons", DUE):
                 await self.hawser.set_retention(f"{PREFIX}/{kind}", keep_last=1)
         except HawserError as error:
             if error.code != "permission_denied":
                 raise
-            log.warning("cannot set retention; an operator must set the policies in the server's reference: %s", error)
+            log.warning(
+                "cannot set retention; an operator must set the policies in the server's reference: %s",
+                error,
+            )
 
     async def delete_below(self, *path: str, tags: list[str] | None = None) -> None:
         """Delete the agents below a name, and the agent with that name, if they have all tags."""
@@ -238,28 +285,46 @@ class Records:
             listing = self.hawser.sync.agents(f"{PREFIX}/{kind}", tags=[LISTED + kind])
             await reindex(self.agent("index", kind), listing, self._add_value_tags, self.now())
         status = [f"status:{options['status']}"] if "status" in options else []
-        queries = [[*tags, *status] for tags in queries_for(required, options.get("metadata", {}), self._filter_keys)]
+        queries = [
+            [*tags, *status]
+            for tags in queries_for(required, options.get("metadata", {}), self._filter_keys)
+        ]
         outdated = [*outdated_tags(required, self._filter_keys), WIDE] if required else []
         found = self.tagged(kind, *queries or [status or [LISTED + kind]], outdated=outdated)
         return (record for record in found if matches(record, allowed, options))
 
-    def tagged(self, kind: str, *queries: list[str], outdated: Collection[str] = ()) -> Iterator[Json]:
+    def tagged(
+        self, kind: str, *queries: list[str], outdated: Collection[str] = ()
+    ) -> Iterator[Json]:
         """Yield the records that have all tags of any query, and renew the tags of the ``outdated`` ones. This blocks."""
         hawser, seen, counted = self.hawser.sync, set[str](), 0
         lists = (hawser.agents(f"{PREFIX}/{kind}", tags=tags) for tags in queries)
-        for info in heapq.merge(*lists, key=lambda info: -((info.version and info.version.order) or 0)):
+        for info in heapq.merge(
+            *lists, key=lambda info: -((info.version and info.version.order) or 0)
+        ):
             if info.name in seen:
                 continue
             seen.add(info.name)
             is_outdated = bool(info.version and any(tag in outdated for tag in info.version.tags))
             counted += not is_outdated  # only one search reads an outdated record of another user
             if counted > MAX_SCAN:
-                raise HTTPException(422, f"the search would read more than {MAX_SCAN} records; filter by a string in metadata")
+                raise HTTPException(
+                    422,
+                    f"the search would read more than {MAX_SCAN} records; filter by a string in metadata",
+                )
             agent: Any = hawser.agent(info.name)
             if record := agent.load(default=None):
-                if kind == "threads" and record.get("is_deleted") and is_undeleted(info, agent.head):
+                if (
+                    kind == "threads"
+                    and record.get("is_deleted")
+                    and is_undeleted(info, agent.head)
+                ):
                     record = _undeleted(record)
-                if is_outdated and info.version and set(info.version.tags) != set(self._tags(info.name, record)):
+                if (
+                    is_outdated
+                    and info.version
+                    and set(info.version.tags) != set(self._tags(info.name, record))
+                ):
                     with contextlib.suppress(Conflict, NotFound):
                         agent.save(record, tags=self._tags(info.name, record), order=_order(record))
                 yield record
@@ -269,7 +334,11 @@ class Records:
         agent: Any = self.hawser.sync.agent(name)
         record = agent.load(default=None)
         # A save would hide that a marked record was undeleted. The server saves that record when it drops the mark.
-        if record and not record.get("is_deleted") and record["metadata"] != only_strings(record["metadata"]):
+        if (
+            record
+            and not record.get("is_deleted")
+            and record["metadata"] != only_strings(record["metadata"])
+        ):
             with contextlib.suppress(Conflict, NotFound):
                 agent.save(record, tags=self._tags(name, record), order=_order(record))
 
@@ -301,7 +370,9 @@ class Records:
         self._filter_keys = index.get("filter_keys", [])
         return agent, index
 
-    async def _index(self, agent: AsyncAgent, record: Json, *, is_update: bool = True) -> tuple[list[str], int]:
+    async def _index(
+        self, agent: AsyncAgent, record: Json, *, is_update: bool = True
+    ) -> tuple[list[str], int]:
         """Set the update time of a record, and return its tags and its order."""
         if is_partial(record["metadata"]):
             await self._load_filter_keys()
@@ -343,7 +414,9 @@ async def page(records: Iterator[Json], options: Json) -> list[Json]:
     start = options.get("offset", 0)
 
     def value(record: Json) -> str:
-        return str(record.get(key, record["updated_at"]) or "")  # a thread has no state_updated_at before its first run
+        return str(
+            record.get(key, record["updated_at"]) or ""
+        )  # a thread has no state_updated_at before its first run
 
     def read() -> list[Json]:
         is_sorted = key == "updated_at" and is_descending

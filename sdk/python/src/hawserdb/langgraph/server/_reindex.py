@@ -21,7 +21,9 @@ from ._index import ALL_VALUES
 OVERLAP = 60.0  # seconds by which a save may follow the time in its record, also because of the writer's clock
 
 
-async def reindex(progress: Any, records: Iterable[AgentInfo], renew: Callable[[str], None], now: float) -> None:
+async def reindex(
+    progress: Any, records: Iterable[AgentInfo], renew: Callable[[str], None], now: float
+) -> None:
     """Pass the name of each old record to ``renew``. ``records`` begins with the newest, and ``progress`` has the last check."""
     checked = (await progress.load(default={})).get("checked", 0)
 

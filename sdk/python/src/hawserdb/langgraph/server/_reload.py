@@ -19,7 +19,12 @@ from ._config import CannotStart, Findings, find_file, read_config
 from ._imports import local_folders
 
 PERIOD = 0.5  # seconds between two scans
-SKIPPED = ("node_modules", "__pycache__", "site-packages", ".hawser")  # the ends of the names of folders
+SKIPPED = (
+    "node_modules",
+    "__pycache__",
+    "site-packages",
+    ".hawser",
+)  # the ends of the names of folders
 
 
 class Reloader:
@@ -37,7 +42,10 @@ class Reloader:
 
     def _scan(self) -> dict[pathlib.Path, tuple[int, int]]:
         versions = {}
-        for file in {*self._files, *(file for folder in self._folders for file in _python_files(folder))}:
+        for file in {
+            *self._files,
+            *(file for folder in self._folders for file in _python_files(folder)),
+        }:
             with contextlib.suppress(OSError):
                 status = file.stat()
                 versions[file] = status.st_mtime_ns, status.st_size
@@ -77,5 +85,11 @@ class Reloader:
 def _python_files(root: pathlib.Path) -> Iterator[pathlib.Path]:
     """Yield the Python files below a folder, except those of hidden folders and installed packages."""
     for folder, children, names in os.walk(root):
-        children[:] = [name for name in children if not name.startswith(".") and not name.endswith(SKIPPED)]
-        yield from (pathlib.Path(folder, name) for name in names if name.endswith(".py") and not name.startswith("."))
+        children[:] = [
+            name for name in children if not name.startswith(".") and not name.endswith(SKIPPED)
+        ]
+        yield from (
+            pathlib.Path(folder, name)
+            for name in names
+            if name.endswith(".py") and not name.startswith(".")
+        )

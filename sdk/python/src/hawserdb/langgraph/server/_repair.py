@@ -60,7 +60,9 @@ class Inspection:
         self._validators = await self._inspect_tasks(self._reader.graph, newest, repair)
         if not self._rejects(self._validators, newest):
             return repair
-        saved = await self._reader.state(newest.config)  # without the results of the unfinished step
+        saved = await self._reader.state(
+            newest.config
+        )  # without the results of the unfinished step
         if not self._rejects(self._validators, saved) and _metadata(saved, "source") != "input":
             repair.valid.append(saved)
         elif await self._is_before_first_step(saved):
@@ -72,28 +74,46 @@ class Inspection:
     async def find_earlier_repair(self) -> Repair:
         """Return the repair for the last step before the run, after a rollback. LangGraph does not validate a last result."""
         newest = await self._reader.state()
-        if self._run["request"]["checkpoint"].get("checkpoint_id") not in (None, checkpoint_id_of(newest)):
+        if self._run["request"]["checkpoint"].get("checkpoint_id") not in (
+            None,
+            checkpoint_id_of(newest),
+        ):
             return Repair()
         parent = await self._parent(newest)
-        if parent and self._rejects(self._validators, newest) and self._is_valid_parent(self._validators, parent):
+        if (
+            parent
+            and self._rejects(self._validators, newest)
+            and self._is_valid_parent(self._validators, parent)
+        ):
             return Repair(valid=[parent])
         return Repair()
 
-    async def _inspect_tasks(self, graph: Any, state: StateSnapshot, repair: Repair) -> list[Validator]:
+    async def _inspect_tasks(
+        self, graph: Any, state: StateSnapshot, repair: Repair
+    ) -> list[Validator]:
         """Return the validators of a state's tasks, and add the memories of their subgraphs to the repair."""
         validators: list[Validator] = []
         for task in state.tasks:
             validators.append(functools.partial(validate_input, graph, task.name))
             schema = getattr(getattr(graph, "builder", None), "state_schema", None)
-            if task.name == START and task.error and isinstance(schema, type) and issubclass(schema, BaseModel):
-                validators.append(schema.model_validate)  # a conditional entry point has read the state
+            if (
+                task.name == START
+                and task.error
+                and isinstance(schema, type)
+                and issubclass(schema, BaseModel)
+            ):
+                validators.append(
+                    schema.model_validate
+                )  # a conditional entry point has read the state
             subgraph, is_node = subgraph_of(graph, task.name)
             if not subgraph or not task.state:
                 continue
             inner = await self._reader.state(task.state)
             inner_validators = await self._inspect_tasks(subgraph, inner, repair)
             if self._rejects(inner_validators, inner):
-                if is_node and await self._is_before_first_step(inner):  # the value comes from this graph's state
+                if is_node and await self._is_before_first_step(
+                    inner
+                ):  # the value comes from this graph's state
                     validators += inner_validators
                 if subgraph.checkpointer is True:
                     repair.valid += await self._last_valid(inner_validators, inner, earlier_steps=2)
@@ -126,10 +146,14 @@ class Inspection:
         parent = await self._parent(state)
         return not parent or _metadata(parent, "source") == "input"
 
-    async def _last_valid(self, validators: list[Validator], state: StateSnapshot, earlier_steps: int = 1) -> list[StateSnapshot]:
+    async def _last_valid(
+        self, validators: list[Validator], state: StateSnapshot, earlier_steps: int = 1
+    ) -> list[StateSnapshot]:
         """Return the newest valid ancestor of a state, or else its parent. It may precede the run by ``earlier_steps``."""
         ancestors: list[StateSnapshot] = []
-        while len(ancestors) < MAX_STEPS and earlier_steps and (parent := await self._parent(state)):
+        while (
+            len(ancestors) < MAX_STEPS and earlier_steps and (parent := await self._parent(state))
+        ):
             if not self._rejects(validators, parent):
                 return [parent]
             ancestors.append(state := parent)

@@ -23,7 +23,9 @@ HEARTBEAT = 5.0  # seconds
 FILLERS = {SSE: ": heartbeat\n\n", JSON: "\n"}
 
 
-def json_response(value: object, headers: Mapping[str, str] | None = None, status: int = 200) -> Response:
+def json_response(
+    value: object, headers: Mapping[str, str] | None = None, status: int = 200
+) -> Response:
     """Return a complete response."""
     return Response(encode(value), status, headers, JSON)
 
@@ -50,8 +52,15 @@ class OpenResponse(Response):
         on_disconnect: Callable[[], Awaitable[object]] | None = None,
     ) -> None:
         self.status_code, self.media_type = 200, media_type
-        self._texts, self._filler, self._stop, self._on_disconnect = texts, FILLERS[media_type], stop, on_disconnect
-        self.init_headers({"Cache-Control": "no-store", "X-Accel-Buffering": "no", **(headers or {})})
+        self._texts, self._filler, self._stop, self._on_disconnect = (
+            texts,
+            FILLERS[media_type],
+            stop,
+            on_disconnect,
+        )
+        self.init_headers(
+            {"Cache-Control": "no-store", "X-Accel-Buffering": "no", **(headers or {})}
+        )
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Send the response."""
@@ -70,8 +79,16 @@ class OpenResponse(Response):
                 pass
 
         await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
-        async with background(write_all()) as body, background(await_disconnect()) as gone, background(self._stop.wait()) as stop:
-            while not (await asyncio.wait([body, gone, stop], timeout=HEARTBEAT, return_when=asyncio.FIRST_COMPLETED))[0]:
+        async with (
+            background(write_all()) as body,
+            background(await_disconnect()) as gone,
+            background(self._stop.wait()) as stop,
+        ):
+            while not (
+                await asyncio.wait(
+                    [body, gone, stop], timeout=HEARTBEAT, return_when=asyncio.FIRST_COMPLETED
+                )
+            )[0]:
                 await write(self._filler)
         try:
             if not body.cancelled():

@@ -24,8 +24,14 @@ from ._records import PREFIX, Records, due_of, log, retried
 from ._state import checkpoint_id_of, questions, snapshot, status_of
 from ._wire import Json, pick
 
-NO_VERSION = 0  # replaces the version at which a run began, so that a cancellation rolls nothing back
-STOPS = ("CancelledError", "OwnershipLost", "Fenced")  # the errors that LangGraph saves for the tasks of a stopped run
+NO_VERSION = (
+    0  # replaces the version at which a run began, so that a cancellation rolls nothing back
+)
+STOPS = (
+    "CancelledError",
+    "OwnershipLost",
+    "Fenced",
+)  # the errors that LangGraph saves for the tasks of a stopped run
 
 
 def is_notice(payload: bytes) -> bool:
@@ -63,7 +69,9 @@ async def check(backend: Backend, thread_id: str, caller: Caller = SERVER) -> bo
     return True
 
 
-async def reconcile(backend: Backend, thread_id: str, caller: Caller = SERVER, *, was_restored: bool = False) -> None:
+async def reconcile(
+    backend: Backend, thread_id: str, caller: Caller = SERVER, *, was_restored: bool = False
+) -> None:
     """Correct a thread's open runs, status, tags and timers, and wake its worker if a run remains."""
     records = backend.records
 
@@ -73,13 +81,21 @@ async def reconcile(backend: Backend, thread_id: str, caller: Caller = SERVER, *
             return
         thread = dict(stored)
         if not thread.get("is_deleted"):
-            thread["open"] = [entry for entry in stored["open"] if await _has_request(records, thread_id, entry)]
+            thread["open"] = [
+                entry for entry in stored["open"] if await _has_request(records, thread_id, entry)
+            ]
             if was_restored and not thread["open"]:
                 thread |= await _graph_of_checkpoints(backend, thread_id)
-            thread["status"] = "busy" if thread["open"] else await _status(backend, {**thread, "open": stored["open"]}, caller)
+            thread["status"] = (
+                "busy"
+                if thread["open"]
+                else await _status(backend, {**thread, "open": stored["open"]}, caller)
+            )
         if was_restored:
             thread["open"] = [{**entry, "version": NO_VERSION} for entry in thread["open"]]
-            thread["attempt"] = max(thread["attempt"], agent.head)  # the stream keeps the events of later attempts
+            thread["attempt"] = max(
+                thread["attempt"], agent.head
+            )  # the stream keeps the events of later attempts
             thread["restored_at"] = records.timestamp()
         if thread == stored:
             return
@@ -136,28 +152,54 @@ async def _status(backend: Backend, thread: Json, caller: Caller) -> str:
     except Exception as error:  # a graph factory can need the user of a request
         if isinstance(error, HawserError) and error.retry != "never":
             raise
-        log.warning("the status of thread %s is taken from its labels: %r", thread["thread_id"], error)
+        log.warning(
+            "the status of thread %s is taken from its labels: %r", thread["thread_id"], error
+        )
         return await _status_without_graph(backend, thread)
     outcome_of = functools.partial(_outcome, backend.records, thread["thread_id"])
     checkpoint_id, metadata = checkpoint_id_of(state), state.metadata or {}
     last = await outcome_of(thread["ended"][-1]["run_id"]) if thread["ended"] else {}
-    if last.get("checkpoint_id") == checkpoint_id and not thread["open"] and not contradicts(thread, state):
+    if (
+        last.get("checkpoint_id") == checkpoint_id
+        and not thread["open"]
+        and not contradicts(thread, state)
+    ):
         return str(thread["status"])
     if {each.id for each in questions(state)} - used_questions(thread, state):
         return "interrupted"
-    writer = await outcome_of(metadata.get("run_id")) if metadata.get("source") in ("input", "loop") else {}
-    has_run_failed = any("error" in each and each.get("checkpoint_id") == checkpoint_id for each in (writer, last))
-    if _has_failed(state) and (has_run_failed or not _was_only_stopped(state)):  # a timeout also stops tasks
+    writer = (
+        await outcome_of(metadata.get("run_id"))
+        if metadata.get("source") in ("input", "loop")
+        else {}
+    )
+    has_run_failed = any(
+        "error" in each and each.get("checkpoint_id") == checkpoint_id for each in (writer, last)
+    )
+    if _has_failed(state) and (
+        has_run_failed or not _was_only_stopped(state)
+    ):  # a timeout also stops tasks
         return "error"
-    is_within_run = bool(writer) and not (writer.get("is_paused") and writer.get("checkpoint_id") == checkpoint_id)
-    return "idle" if is_within_run else status_of(state)  # as after a cancellation, the next node waits for no approval
+    is_within_run = bool(writer) and not (
+        writer.get("is_paused") and writer.get("checkpoint_id") == checkpoint_id
+    )
+    return (
+        "idle" if is_within_run else status_of(state)
+    )  # as after a cancellation, the next node waits for no approval
 
 
 async def _status_without_graph(backend: Backend, thread: Json) -> str:
     with contextlib.suppress(NotFound):
-        version = (await backend.hawser.agent(backend.saver.agent(thread["thread_id"]).name).show()).version
+        version = (
+            await backend.hawser.agent(backend.saver.agent(thread["thread_id"]).name).show()
+        ).version
         if version and ASKS in version.labels:
             return "interrupted"
-    last = await _outcome(backend.records, thread["thread_id"], thread["ended"][-1]["run_id"]) if thread["ended"] else {}
-    is_outdated = thread["status"] == "busy" or (thread["status"] == "interrupted" and last.get("interrupts"))
+    last = (
+        await _outcome(backend.records, thread["thread_id"], thread["ended"][-1]["run_id"])
+        if thread["ended"]
+        else {}
+    )
+    is_outdated = thread["status"] == "busy" or (
+        thread["status"] == "interrupted" and last.get("interrupts")
+    )
     return "idle" if is_outdated else str(thread["status"])

@@ -18,7 +18,9 @@ from ._lifecycle import LIFECYCLE, Lifecycle
 from ._state import checkpoint_of
 from ._wire import Json
 
-PAUSED = Part("paused", None)  # reports to the worker that the graph may have paused, and is not stored
+PAUSED = Part(
+    "paused", None
+)  # reports to the worker that the graph may have paused, and is not stored
 COMMAND = "command"  # the mode in which RemoteGraph receives a command for its own graph
 TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients expect
     "tool-started": ("input", "on_tool_start", "input"),
@@ -28,24 +30,37 @@ TOOL_EVENTS = {  # LangGraph's event and its field, with the names that clients 
 }
 
 
-async def run_parts(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
+async def run_parts(
+    graph: Any, arguments: Json, modes: set[str], subgraphs: bool
+) -> AsyncGenerator[Part]:
     """Yield the events in the requested modes."""
     parts = _with_lifecycle if LIFECYCLE in modes else _native_parts
     try:
         async with contextlib.aclosing(parts(graph, arguments, modes, subgraphs)) as items:
             async for part in items:
                 yield part
-    except ParentCommand as error:  # the run still fails, because other clients have no parent graph
-        yield Part(COMMAND, {"graph": Command.PARENT, "update": error.args[0].update, "goto": error.args[0].goto})
+    except (
+        ParentCommand
+    ) as error:  # the run still fails, because other clients have no parent graph
+        yield Part(
+            COMMAND,
+            {"graph": Command.PARENT, "update": error.args[0].update, "goto": error.args[0].goto},
+        )
         raise
 
 
-async def _with_lifecycle(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
+async def _with_lifecycle(
+    graph: Any, arguments: Json, modes: set[str], subgraphs: bool
+) -> AsyncGenerator[Part]:
     lifecycle = Lifecycle()
     try:
-        async with contextlib.aclosing(_native_parts(graph, arguments, modes - {LIFECYCLE} | {"tasks"}, True)) as parts:
+        async with contextlib.aclosing(
+            _native_parts(graph, arguments, modes - {LIFECYCLE} | {"tasks"}, True)
+        ) as parts:
             async for part in parts:
-                for derived in lifecycle.on_task(part.namespace, part.data) if part.mode == "tasks" else ():
+                for derived in (
+                    lifecycle.on_task(part.namespace, part.data) if part.mode == "tasks" else ()
+                ):
                     yield derived
                 if (subgraphs or not part.namespace) and (part.mode != "tasks" or "tasks" in modes):
                     yield part
@@ -57,10 +72,17 @@ async def _with_lifecycle(graph: Any, arguments: Json, modes: set[str], subgraph
         raise
 
 
-async def _native_parts(graph: Any, arguments: Json, modes: set[str], subgraphs: bool) -> AsyncGenerator[Part]:
+async def _native_parts(
+    graph: Any, arguments: Json, modes: set[str], subgraphs: bool
+) -> AsyncGenerator[Part]:
     native = {mode.removesuffix("-tuple") for mode in modes - {"events"}} | {"updates"}
-    call, converter = graph.astream_events if "events" in modes else graph.astream, _Converter(modes)
-    async with contextlib.aclosing(call(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)) as items:
+    call, converter = (
+        graph.astream_events if "events" in modes else graph.astream,
+        _Converter(modes),
+    )
+    async with contextlib.aclosing(
+        call(**arguments, stream_mode=sorted(native), subgraphs=subgraphs)
+    ) as items:
         async for item in items:
             if "events" in modes and (item["event"] != "on_chain_stream" or item["parent_ids"]):
                 yield Part("events", item)
@@ -72,7 +94,12 @@ async def _native_parts(graph: Any, arguments: Json, modes: set[str], subgraphs:
             if mode == "updates" and "__interrupt__" in data:
                 yield PAUSED
             for name, value in converter.convert(mode, data):
-                yield Part(name, value, namespace, is_token=name in ("messages-tuple", "messages/partial", "custom"))
+                yield Part(
+                    name,
+                    value,
+                    namespace,
+                    is_token=name in ("messages-tuple", "messages/partial", "custom"),
+                )
 
 
 class _Converter:
@@ -100,7 +127,9 @@ class _Converter:
         if key not in self._messages:
             yield "messages/metadata", {key: {"metadata": metadata}}
         if isinstance(message, BaseMessageChunk):
-            whole = self._messages[str(key)] = self._messages[key] + message if key in self._messages else message
+            whole = self._messages[str(key)] = (
+                self._messages[key] + message if key in self._messages else message
+            )
             yield "messages/partial", [message_chunk_to_message(whole)]
         else:
             yield "messages/complete", [message]
@@ -115,5 +144,8 @@ def _without_configs(mode: str, data: Any) -> Any:
 def _checkpoint(data: Json) -> Json:
     """Reduce the configs in an event to their checkpoints, because a config can contain secrets."""
     own, parent = checkpoint_of(data["config"]), checkpoint_of(data.get("parent_config"))
-    configs = {"config": {"configurable": own}, "parent_config": parent and {"configurable": parent}}
+    configs = {
+        "config": {"configurable": own},
+        "parent_config": parent and {"configurable": parent},
+    }
     return {**data, **configs, "checkpoint": own, "parent_checkpoint": parent}

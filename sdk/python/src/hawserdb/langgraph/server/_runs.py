@@ -19,10 +19,27 @@ from ._feed import REMOVED
 from ._records import Records, matches, retried
 from ._wire import PAGE, Fields, Json, id_of, listed, pick, selection
 
-LIST: Fields = {**PAGE, "status": {"pending", "running", "success", "error", "timeout", "interrupted"}, "select": [str]}
+LIST: Fields = {
+    **PAGE,
+    "status": {"pending", "running", "success", "error", "timeout", "interrupted"},
+    "select": [str],
+}
 ACTION: Fields = {"action": {"interrupt", "rollback"}}
-CANCEL_MANY: Fields = {**ACTION, "thread_id": str, "run_ids": [str], "status": {"pending", "running", "all"}}
-STORED = ("run_id", "thread_id", "assistant_id", "created_at", "updated_at", "metadata", "multitask_strategy")
+CANCEL_MANY: Fields = {
+    **ACTION,
+    "thread_id": str,
+    "run_ids": [str],
+    "status": {"pending", "running", "all"},
+}
+STORED = (
+    "run_id",
+    "thread_id",
+    "assistant_id",
+    "created_at",
+    "updated_at",
+    "metadata",
+    "multitask_strategy",
+)
 SHOWN = (*STORED, "status", "kwargs", "cancel_reason")
 
 
@@ -37,17 +54,33 @@ def _status(entry: Json) -> str:
 
 def view(run: Json, thread: Json) -> Json:
     """Return a run as clients see it, or an empty dict if it does not exist. Load the thread before the run."""
-    if not run or run.get("is_deleted") or not ("outcome" in run or entry_of(thread, run["run_id"])):
+    if (
+        not run
+        or run.get("is_deleted")
+        or not ("outcome" in run or entry_of(thread, run["run_id"]))
+    ):
         return {}
     status = run["status"] if "outcome" in run else _status(entry_of(thread, run["run_id"]))
-    return pick({"cancel_reason": None, **run, "status": status, "kwargs": pick(run.get("request", {}), ["input"])}, SHOWN)
+    return pick(
+        {
+            "cancel_reason": None,
+            **run,
+            "status": status,
+            "kwargs": pick(run.get("request", {}), ["input"]),
+        },
+        SHOWN,
+    )
 
 
 def modes_of(run: Json) -> list[str] | None:
     """Return the modes in which the run protocol can stream a run, or None if release 0.4.0 has ended the run."""
     if run["protocol"] != "run":
         return ["values"]
-    return listed(run["request"].get("stream_mode") or "values") if "request" in run else run.get("modes")
+    return (
+        listed(run["request"].get("stream_mode") or "values")
+        if "request" in run
+        else run.get("modes")
+    )
 
 
 async def load(call: Call, **value: object) -> tuple[Json, Json, Filter]:
@@ -68,15 +101,25 @@ async def read(call: Call) -> Json:
 async def search(call: Call) -> list[Json]:
     """Return a page of a thread's runs, newest first."""
     thread, _ = await call.thread()
-    options, names, start = call.options, selection(call.options, SHOWN), call.options.get("offset", 0)
+    options, names, start = (
+        call.options,
+        selection(call.options, SHOWN),
+        call.options.get("offset", 0),
+    )
     status = options.get("status")
     if status in ("pending", "running"):
         ids = [entry["run_id"] for entry in reversed(thread["open"])]
         runs = iter([(await call.records.find("runs", thread["thread_id"], key))[1] for key in ids])
     else:
         runs = call.records.tagged("runs", [f"thread:{thread['thread_id']}"])
-    found = (pick(shown, names) for run in runs if (shown := view(run, thread)) and status in (None, shown["status"]))
-    return await asyncio.to_thread(lambda: list(itertools.islice(found, start, start + options.get("limit", 10))))
+    found = (
+        pick(shown, names)
+        for run in runs
+        if (shown := view(run, thread)) and status in (None, shown["status"])
+    )
+    return await asyncio.to_thread(
+        lambda: list(itertools.islice(found, start, start + options.get("limit", 10)))
+    )
 
 
 async def delete(call: Call) -> None:
@@ -87,14 +130,26 @@ async def delete(call: Call) -> None:
     await call.records.delete_below("runs", run["thread_id"], run["run_id"])
 
 
-async def end(records: Records, agent: AsyncAgent, thread: Json, run_agent: AsyncAgent, run: Json, outcome: Json) -> None:
+async def end(
+    records: Records,
+    agent: AsyncAgent,
+    thread: Json,
+    run_agent: AsyncAgent,
+    run: Json,
+    outcome: Json,
+) -> None:
     """Atomically replace a run's request with its outcome, and remove the run from its thread. Delete a run after its rollback."""
     entry = entry_of(thread, run["run_id"])
     thread["open"].remove(entry)
     if thread["open"]:
         thread["status"] = "busy"
     ended = {name: value for name, value in run.items() if name not in ("request", "user")}
-    ended.update(status=outcome["status"], outcome=outcome, updated_at=records.timestamp(), modes=modes_of(run))
+    ended.update(
+        status=outcome["status"],
+        outcome=outcome,
+        updated_at=records.timestamp(),
+        modes=modes_of(run),
+    )
     if "cancel" in entry and outcome["status"] == "interrupted":
         ended["cancel_reason"] = f"{entry.get('cancel_reason') or 'cancelled'}:{entry['cancel']}"
     if "attempt" in entry:
@@ -107,7 +162,12 @@ async def end(records: Records, agent: AsyncAgent, thread: Json, run_agent: Asyn
 
 
 async def cancel(
-    records: Records, thread_id: str, run_id: str, allowed: Filter, action: str = "interrupt", reason: str | None = None
+    records: Records,
+    thread_id: str,
+    run_id: str,
+    allowed: Filter,
+    action: str = "interrupt",
+    reason: str | None = None,
 ) -> bool:
     """Ask the worker to cancel a run, and report whether the run was open. A run that waits behind another run ends at once."""
 
@@ -135,17 +195,26 @@ async def cancel_many(call: Call) -> None:
     async def cancel_in(thread_id: str) -> None:
         allowed = await call.authorize({"thread_id": thread_id, "action": action, "metadata": {}})
         for entry in reversed((await call.records.get("threads", thread_id, allowed))[1]["open"]):
-            if ("run_ids" not in options or entry["run_id"] in run_ids) and options.get("status") in (None, "all", _status(entry)):
+            if ("run_ids" not in options or entry["run_id"] in run_ids) and options.get(
+                "status"
+            ) in (None, "all", _status(entry)):
                 await cancel(call.records, thread_id, entry["run_id"], allowed, action)
 
     if "thread_id" in options:
         await cancel_in(id_of(options["thread_id"], "thread_id"))
         return
     visible = await call.caller.authorize("threads.search", {"metadata": {}})
-    busy = itertools.chain(await call.records.scan("threads", visible, {"status": "busy"}), call.records.busy_stateless())
-    for thread_id in await asyncio.to_thread(lambda: [thread["thread_id"] for thread in busy if matches(thread, visible, {})]):
+    busy = itertools.chain(
+        await call.records.scan("threads", visible, {"status": "busy"}),
+        call.records.busy_stateless(),
+    )
+    for thread_id in await asyncio.to_thread(
+        lambda: [thread["thread_id"] for thread in busy if matches(thread, visible, {})]
+    ):
         try:
             await cancel_in(thread_id)
         except HTTPException as error:
-            if error.status_code != 404:  # the thread is deleted by now, or the user may only see it
+            if (
+                error.status_code != 404
+            ):  # the thread is deleted by now, or the user may only see it
                 raise

@@ -60,7 +60,11 @@ served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None
 def _served(config: RunnableConfig) -> ServedRun | None:
     """Return the current attempt, unless a config belongs to another root graph that a node calls."""
     run, where = served_run.get(), config["configurable"]
-    return run if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id")) else None
+    return (
+        run
+        if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id"))
+        else None
+    )
 
 
 def _follow(run: ServedRun, loop: Loop) -> Steps:
@@ -68,7 +72,9 @@ def _follow(run: ServedRun, loop: Loop) -> Steps:
     steps, ref = Steps(loop.ref()), loop.ref
 
     def examine(task_id: str, writes: Writes) -> Writes:
-        run.delivery.on_writes(task_id, writes, lambda answers: next_interrupt_id(ref(), task_id, answers))
+        run.delivery.on_writes(
+            task_id, writes, lambda answers: next_interrupt_id(ref(), task_id, answers)
+        )
         return writes
 
     if run.delivery.by_id:
@@ -90,16 +96,33 @@ class ServerSaver(HawserSaver):
             return saved
         scope, steps = scope_of(loop.config), _follow(run, loop)
         if not config["configurable"].get("checkpoint_ns"):
-            drain_only_root(loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps))
+            drain_only_root(
+                loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps)
+            )
             if run.stops_again and saved and scope:
-                scope.progress.stops_after = saved.metadata["step"] + 1  # labels the fork, so that a takeover stops too
+                scope.progress.stops_after = (
+                    saved.metadata["step"] + 1
+                )  # labels the fork, so that a takeover stops too
                 loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
         saved = saved and run.untracked.restore(steps, saved)
-        if not saved or (scope and scope.run.has_new_answer):  # the console has answered before the thread was adopted
+        if not saved or (
+            scope and scope.run.has_new_answer
+        ):  # the console has answered before the thread was adopted
             return saved
-        return saved._replace(pending_writes=run.delivery.pending_writes(saved.checkpoint["id"], saved.pending_writes or ()))
+        return saved._replace(
+            pending_writes=run.delivery.pending_writes(
+                saved.checkpoint["id"], saved.pending_writes or ()
+            )
+        )
 
-    def _put(self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, *args: Any, **options: Any) -> Any:
+    def _put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        *args: Any,
+        **options: Any,
+    ) -> Any:
         if run := _served(config):
             checkpoint = run.untracked.marked(checkpoint, metadata)
         return super()._put(without_unstored(config), checkpoint, metadata, *args, **options)
@@ -107,7 +130,10 @@ class ServerSaver(HawserSaver):
     def has_answer_without_id(self, thread_id: str) -> bool:
         """Report whether a thread's newest checkpoint has stored an answer that names no interrupt."""
         record = self._logs[self.agent(thread_id).name].read(None)
-        return any((write.task, write.channel) == (NULL_TASK, RESUME) for write in (record.writes if record else ()))
+        return any(
+            (write.task, write.channel) == (NULL_TASK, RESUME)
+            for write in (record.writes if record else ())
+        )
 
     def answers_since(self, thread_id: str, checkpoint_id: str) -> Sequence[SavedAnswers]:
         """Return the answers that tasks have saved at a checkpoint, and at the later checkpoints of all graphs of a thread."""
@@ -124,18 +150,28 @@ class ServerSaver(HawserSaver):
 
     def last_change(self, thread_id: str) -> datetime.datetime:
         """Return the time of the newest save of a thread or its subgraphs, for :meth:`roll_back`."""
-        times = (info.version.created_at for info in self.hawser.agents(self.agent(thread_id).name) if info.version)
+        times = (
+            info.version.created_at
+            for info in self.hawser.agents(self.agent(thread_id).name)
+            if info.version
+        )
         return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.timezone.utc))
 
     def adopt(self, own: Owned) -> None:
         """Reserve the open question of another saver's thread for the server."""
         if (version := own.show().version) and ASKS in version.labels:
-            own._save_encoded(own.load(as_=bytes), version.content_type, labels={**version.labels, SERVED: "true"})
+            own._save_encoded(
+                own.load(as_=bytes), version.content_type, labels={**version.labels, SERVED: "true"}
+            )
 
     def without_secrets(self, config: Json) -> Json:
         """Return a run's config without the entries that checkpoints omit."""
         return config | {
-            section: {key: value for key, value in config.get(section, {}).items() if is_storable(self.serde, key, value)}
+            section: {
+                key: value
+                for key, value in config.get(section, {}).items()
+                if is_storable(self.serde, key, value)
+            }
             for section in ("configurable", "metadata")
         }
 
@@ -144,7 +180,11 @@ class ServerSaver(HawserSaver):
         name = self.agent(thread_id).name
         record = self._logs[name].read(None)
         config = Request.load(self.serde, record).config if record and record.request else {}
-        ids = (agent.version.labels.get("checkpoint", "") for agent in self.hawser.agents(name) if agent.version)
+        ids = (
+            agent.version.labels.get("checkpoint", "")
+            for agent in self.hawser.agents(name)
+            if agent.version
+        )
         return config.get("configurable", {}).get("run_id", ""), max(ids, default="")
 
     def newest(self, thread_id: str) -> str:
@@ -159,9 +199,13 @@ class ServerSaver(HawserSaver):
             agent = own if info.name == own.name else self.hawser.agent(info.name)
             agent.load(as_=bytes)
             own.check()
-            if before := next((each for each in agent.versions() if each.created_at <= moment), None):
+            if before := next(
+                (each for each in agent.versions() if each.created_at <= moment), None
+            ):
                 agent.rollback(before.number)
-            elif not self._logs[info.name].is_truncated():  # otherwise retention has removed the earlier state
+            elif not self._logs[
+                info.name
+            ].is_truncated():  # otherwise retention has removed the earlier state
                 agent.delete()
 
 

@@ -13,7 +13,9 @@ from ._wire import Json
 
 MAX_TEXT = 1000  # characters
 Path = list[str | int]
-Found = tuple[Path, str | None]  # the place of an object within a field's JSON form, and the object's text if it has one
+Found = tuple[
+    Path, str | None
+]  # the place of an object within a field's JSON form, and the object's text if it has one
 
 
 class ChangedField(RuntimeError):
@@ -46,19 +48,27 @@ class StandIn:
             raise AttributeError(name)
         return self.__attributes[name] if name in self.__attributes else self.__refuse()
 
-    __eq__ = __hash__ = __bool__ = __iter__ = __getitem__ = __contains__ = __len__ = __int__ = __refuse
+    __eq__ = __hash__ = __bool__ = __iter__ = __getitem__ = __contains__ = __len__ = __int__ = (
+        __refuse
+    )
 
 
 def objects_in(value: Any, form: Any, path: Path | None = None) -> Iterator[Found]:
     """Yield the parts of a value that differ from their JSON form, the innermost first."""
     path = path or []
     if isinstance(form, dict):
-        items = {str(key): item for key, item in value.items()} if isinstance(value, Mapping) else {}
+        items = (
+            {str(key): item for key, item in value.items()} if isinstance(value, Mapping) else {}
+        )
         for key, part in form.items():
-            yield from objects_in(items[key] if key in items else getattr(value, key, part), part, [*path, key])
+            yield from objects_in(
+                items[key] if key in items else getattr(value, key, part), part, [*path, key]
+            )
         is_kept = isinstance(value, Mapping) and value.keys() == form.keys()
     elif isinstance(form, list):
-        for index, (item, part) in enumerate(zip(value if isinstance(value, Collection) else (), form, strict=False)):
+        for index, (item, part) in enumerate(
+            zip(value if isinstance(value, Collection) else (), form, strict=False)
+        ):
             yield from objects_in(item, part, [*path, index])
         is_kept = isinstance(value, list)
     else:
@@ -78,5 +88,7 @@ def with_stand_ins(field: str, form: Any, objects: list[Found], *, only_lost: bo
         for key in outer:
             parent = parent[key]
         if parent[last] is None or not only_lost:
-            parent[last] = StandIn(field, text, parent[last] if isinstance(parent[last], dict) else {})
+            parent[last] = StandIn(
+                field, text, parent[last] if isinstance(parent[last], dict) else {}
+            )
     return root[0]

@@ -25,9 +25,23 @@ RESOURCES = {  # the actions that return or change the data of a user
 }
 STORAGE = "the server stores all data in Hawser; see HAWSER_URL"
 NO_EFFECT = {  # the documented variables of LangGraph's licensed server, with advice
-    **dict.fromkeys(("DATABASE_URI", "POSTGRES_URI", "POSTGRES_URI_CUSTOM", "LANGGRAPH_POSTGRES_POOL_MAX_SIZE"), STORAGE),
-    **dict.fromkeys(("REDIS_URI", "REDIS_URI_CUSTOM", "REDIS_CLUSTER", "REDIS_KEY_PREFIX", "REDIS_MAX_CONNECTIONS"), STORAGE),
-    **dict.fromkeys(("LOG_LEVEL", "LOG_JSON", "LOG_COLOR"), "configure Python's logging in your project"),
+    **dict.fromkeys(
+        ("DATABASE_URI", "POSTGRES_URI", "POSTGRES_URI_CUSTOM", "LANGGRAPH_POSTGRES_POOL_MAX_SIZE"),
+        STORAGE,
+    ),
+    **dict.fromkeys(
+        (
+            "REDIS_URI",
+            "REDIS_URI_CUSTOM",
+            "REDIS_CLUSTER",
+            "REDIS_KEY_PREFIX",
+            "REDIS_MAX_CONNECTIONS",
+        ),
+        STORAGE,
+    ),
+    **dict.fromkeys(
+        ("LOG_LEVEL", "LOG_JSON", "LOG_COLOR"), "configure Python's logging in your project"
+    ),
     **dict.fromkeys(("DD_API_KEY", "LS_OTEL_INSTRUMENT"), "the server starts no tracer"),
     "BG_JOB_ISOLATED_LOOPS": "all async nodes share one event loop",
     "BG_JOB_SHUTDOWN_GRACE_PERIOD_SECS": "use --grace",
@@ -49,19 +63,36 @@ def log_notes(project: Project) -> None:
         if os.environ.get(name):
             log.warning("%s has no effect on Hawser's server: %s", name, advice)
     if project.auth and not has_handlers(project.auth):
-        log.warning("all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one")
-    if (project.folder / AEGRA_FILE).exists() or project.config.is_for_aegra or "aegra_api" in sys.modules:
+        log.warning(
+            "all users share all threads, assistants, crons and items, because auth has no @auth.on handler; add one"
+        )
+    if (
+        (project.folder / AEGRA_FILE).exists()
+        or project.config.is_for_aegra
+        or "aegra_api" in sys.modules
+    ):
         _log_differences_from_aegra(project)
 
 
 def _log_differences_from_aegra(project: Project) -> None:
     if not project.config.is_for_aegra and (project.folder / AEGRA_FILE).exists():
-        log.warning("the server has read %s; to use %s instead, pass --config %s", project.config.file.name, AEGRA_FILE, AEGRA_FILE)
+        log.warning(
+            "the server has read %s; to use %s instead, pass --config %s",
+            project.config.file.name,
+            AEGRA_FILE,
+            AEGRA_FILE,
+        )
     if not (auth := project.auth):
         if (project.folder / "auth.py").exists():
-            log.warning("older releases of Aegra load auth.py and isolate its users, but Hawser needs that file in auth.path")
+            log.warning(
+                "older releases of Aegra load auth.py and isolate its users, but Hawser needs that file in auth.path"
+            )
         return
-    shared = [name for name, actions in RESOURCES.items() if not all(handler_of(auth, name, action) for action in actions)]
+    shared = [
+        name
+        for name, actions in RESOURCES.items()
+        if not all(handler_of(auth, name, action) for action in actions)
+    ]
     log.warning(
         "Aegra isolates users by itself, but Hawser isolates them only through the filters of @auth.on handlers. %s",
         f"Users can access each other's data in: {', '.join(shared)}; add handlers for all actions"

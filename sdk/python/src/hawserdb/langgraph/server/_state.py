@@ -23,10 +23,21 @@ from ._records import retried
 from ._wire import PAGE, Fields, Json, checked, pick, selected
 from .compat import without_validation
 
-CHECKPOINT: Fields = {"thread_id": str, "checkpoint_ns": str, "checkpoint_id": str, "checkpoint_map": dict}
+CHECKPOINT: Fields = {
+    "thread_id": str,
+    "checkpoint_ns": str,
+    "checkpoint_id": str,
+    "checkpoint_map": dict,
+}
 READ: Fields = {"subgraphs": bool, "select": [str], "checkpoint": dict}
 UPDATE: Fields = {"values": object, "as_node": str, "checkpoint": dict, "checkpoint_id": str}
-HISTORY: Fields = {"limit": PAGE["limit"], "before": (str, dict), "metadata": dict, "checkpoint": dict, "select": [str]}
+HISTORY: Fields = {
+    "limit": PAGE["limit"],
+    "before": (str, dict),
+    "metadata": dict,
+    "checkpoint": dict,
+    "select": [str],
+}
 OWN_TIMEOUT = 30.0  # seconds
 MAX_GRAPHS = 20  # graphs that one listing builds at a time
 BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers of a run
@@ -34,7 +45,10 @@ BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers o
 
 def checkpoint_in(options: Json) -> Json:
     """Return the keys of ``configurable`` that select a checkpoint. They never select another thread."""
-    given = {**checked(options.get("checkpoint", {}), CHECKPOINT, within="checkpoint"), **pick(options, ["checkpoint_id"])}
+    given = {
+        **checked(options.get("checkpoint", {}), CHECKPOINT, within="checkpoint"),
+        **pick(options, ["checkpoint_id"]),
+    }
     return {key: value for key, value in given.items() if value and key != "thread_id"}
 
 
@@ -43,7 +57,12 @@ def _config(backend: Backend, thread: Json, caller: Caller, checkpoint: Json) ->
     graph_id = thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
     if "graph_id" not in thread and graph_id not in backend.project.graphs:
         return None
-    ids = {"checkpoint_ns": "", **checkpoint, "thread_id": thread["thread_id"], "graph_id": graph_id}
+    ids = {
+        "checkpoint_ns": "",
+        **checkpoint,
+        "thread_id": thread["thread_id"],
+        "graph_id": graph_id,
+    }
     ids |= pick(thread, ["assistant_id"])
     return config_for(thread["config"], caller, ids)
 
@@ -57,7 +76,11 @@ class Reader:
 
     def config_at(self, checkpoint: Any) -> Json:
         """Return the thread's config with the checkpoint that another config names."""
-        named = pick(checkpoint["configurable"], ("checkpoint_ns", "checkpoint_id")) if checkpoint else {}
+        named = (
+            pick(checkpoint["configurable"], ("checkpoint_ns", "checkpoint_id"))
+            if checkpoint
+            else {}
+        )
         return {**self._config, "configurable": {**self._config["configurable"], **named}}
 
     async def state(self, checkpoint: Any = None, *, subgraphs: bool = False) -> StateSnapshot:
@@ -92,10 +115,17 @@ async def reading(backend: Backend, thread: Json, caller: Caller) -> AsyncIterat
 
 
 async def snapshot(
-    backend: Backend, thread: Json, caller: Caller, checkpoint: Json | None = None, *, subgraphs: bool = False
+    backend: Backend,
+    thread: Json,
+    caller: Caller,
+    checkpoint: Json | None = None,
+    *,
+    subgraphs: bool = False,
 ) -> StateSnapshot:
     """Return the state of a thread, by default its newest state."""
-    state = StateSnapshot({}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ())
+    state = StateSnapshot(
+        {}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ()
+    )
     if config := _config(backend, thread, caller, checkpoint or {}):
         async with backend.graph(config, caller, "threads.read") as graph:
             state = await Reader(graph, config).state(subgraphs=subgraphs)
@@ -104,7 +134,9 @@ async def snapshot(
     return state
 
 
-async def snapshots(backend: Backend, threads: Sequence[Json], caller: Caller) -> dict[str, StateSnapshot | Exception]:
+async def snapshots(
+    backend: Backend, threads: Sequence[Json], caller: Caller
+) -> dict[str, StateSnapshot | Exception]:
     """Return the newest states of threads by their ids, or the errors of their graphs. Similar threads share one graph."""
     found: dict[str, StateSnapshot | Exception] = {}
     groups: dict[object, list[Json]] = {}
@@ -127,13 +159,17 @@ async def snapshots(backend: Backend, threads: Sequence[Json], caller: Caller) -
     return found
 
 
-async def _read_with_one_graph(backend: Backend, group: list[Json], caller: Caller, found: dict[str, Any]) -> None:
+async def _read_with_one_graph(
+    backend: Backend, group: list[Json], caller: Caller, found: dict[str, Any]
+) -> None:
     if len(group) == 1:
         found[group[0]["thread_id"]] = await snapshot(backend, group[0], caller)
         return
     async with reading(backend, group[0], caller) as first:
         for thread in group:
-            found[thread["thread_id"]] = await Reader(first.graph, cast("Json", _config(backend, thread, caller, {}))).state()
+            found[thread["thread_id"]] = await Reader(
+                first.graph, cast("Json", _config(backend, thread, caller, {}))
+            ).state()
 
 
 async def _graph_key(backend: Backend, thread: Json) -> object:
@@ -173,7 +209,11 @@ def status_of(state: StateSnapshot) -> str:
 
 def checkpoint_of(config: Any) -> Json | None:
     """Return the checkpoint that a config names, as clients see it."""
-    return {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)} if config else None
+    return (
+        {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)}
+        if config
+        else None
+    )
 
 
 def view(state: StateSnapshot) -> Json:
@@ -200,7 +240,13 @@ async def read(call: Call) -> Json:
     """Return one state of a thread."""
     thread, _ = await call.thread()
     checkpoint = checkpoint_in({**call.options, **call.request.path_params})
-    state = await snapshot(call.backend, thread, call.caller, checkpoint, subgraphs=call.options.get("subgraphs", False))
+    state = await snapshot(
+        call.backend,
+        thread,
+        call.caller,
+        checkpoint,
+        subgraphs=call.options.get("subgraphs", False),
+    )
     return selected(view(state), call.options)
 
 
@@ -209,12 +255,22 @@ async def history(call: Call) -> list[Json]:
     thread, _ = await call.thread()
     options = call.options
     if before := options.get("before"):
-        given = {"checkpoint_id": before} if isinstance(before, str) else before.get("configurable", before)
-        before = {"configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")}
+        given = (
+            {"checkpoint_id": before}
+            if isinstance(before, str)
+            else before.get("configurable", before)
+        )
+        before = {
+            "configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")
+        }
     if not (config := _config(call.backend, thread, call.caller, checkpoint_in(options))):
         return []
     async with call.backend.graph(config, call.caller, "threads.read") as graph:
-        query = {"filter": options.get("metadata"), "before": before, "limit": options.get("limit", 10)}
+        query = {
+            "filter": options.get("metadata"),
+            "before": before,
+            "limit": options.get("limit", 10),
+        }
         states = without_validation(graph).aget_state_history(config, **query)
         return [selected(view(state), options) async for state in states]
 
@@ -225,7 +281,9 @@ async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIt
 
     async def check() -> None:
         if (await backend.records.get("threads", thread_id, allowed))[1]["open"]:
-            raise HTTPException(409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it")
+            raise HTTPException(
+                409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it"
+            )
 
     await check()
     async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
@@ -238,24 +296,38 @@ async def update(call: Call) -> Json:
     thread, allowed = await call.thread()
     backend, options, caller = call.backend, call.options, call.caller
     if not (config := _config(backend, thread, caller, checkpoint_in(options))):
-        raise HTTPException(409, "the thread has no graph yet; start a run, or set graph_id in the thread's metadata")
+        raise HTTPException(
+            409,
+            "the thread has no graph yet; start a run, or set graph_id in the thread's metadata",
+        )
 
     async def set_status() -> None:
         agent, current = await call.records.get("threads", thread["thread_id"])
         if not current["open"]:
             status = status_of(await snapshot(backend, current, caller))
-            await call.records.save(agent, {**current, "status": status, "state_updated_at": call.records.timestamp()})
+            await call.records.save(
+                agent, {**current, "status": status, "state_updated_at": call.records.timestamp()}
+            )
 
-    async with own_idle(backend, thread["thread_id"], allowed) as own, backend.graph(config, caller, "threads.update") as graph:
+    async with (
+        own_idle(backend, thread["thread_id"], allowed) as own,
+        backend.graph(config, caller, "threads.update") as graph,
+    ):
         before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])
         try:
-            updated = await graph.aupdate_state(config, options.get("values"), options.get("as_node"))
-            await graph.aget_state(Reader(graph, config).config_at(updated))  # validates the input of the next nodes
+            updated = await graph.aupdate_state(
+                config, options.get("values"), options.get("as_node")
+            )
+            await graph.aget_state(
+                Reader(graph, config).config_at(updated)
+            )  # validates the input of the next nodes
         except HawserError:
             raise
         except Exception as error:  # reducers raise errors of any type
             await asyncio.to_thread(backend.saver.roll_back, own.sync, before)
-            reason = error if await caller.may_read(thread) else type(error).__name__  # the message can quote the state
+            reason = (
+                error if await caller.may_read(thread) else type(error).__name__
+            )  # the message can quote the state
             raise HTTPException(422, f"the graph rejects the update: {reason}") from None
         await retried(set_status)
     saved = checkpoint_of(updated)

@@ -30,8 +30,14 @@ async def sweep(backend: Backend) -> None:
                 timers = await asyncio.to_thread(_due_timers, backend)
             except HawserError as error:
                 timers = {}
-                log.warning("cannot read the timers of crons and threads, and will retry: %s", error)
-            if not any(await asyncio.gather(*(_handle(backend, name, number) for name, number in timers.items()))):
+                log.warning(
+                    "cannot read the timers of crons and threads, and will retry: %s", error
+                )
+            if not any(
+                await asyncio.gather(
+                    *(_handle(backend, name, number) for name, number in timers.items())
+                )
+            ):
                 await asyncio.sleep(PERIOD)
 
 
@@ -41,7 +47,11 @@ def _due_timers(backend: Backend) -> dict[str, int]:
 
     def below(prefix: str) -> dict[str, int]:
         timers = (each.version for each in hawser.agents(prefix, tags=[DUE], limit=BATCH))
-        return {timer.agent: timer.number for timer in timers if timer and (timer.order or 0) > due_order(backend.records.now())}
+        return {
+            timer.agent: timer.number
+            for timer in timers
+            if timer and (timer.order or 0) > due_order(backend.records.now())
+        }
 
     timers, crons = below(f"{PREFIX}/{DUE}"), f"{PREFIX}/{DUE}/crons"
     has_threads = any(not name.startswith(crons) for name in timers)
@@ -77,7 +87,9 @@ async def _handle(backend: Backend, name: str, number: int) -> bool:
 
     try:
         agent, _ = await backend.records.find(DUE, kind, key)
-        if agent.head != number:  # only the order counts, because a restored timer can have another time in its state
+        if (
+            agent.head != number
+        ):  # only the order counts, because a restored timer can have another time in its state
             return False
         await set_time(backend.records.now() + RETRY)
         following = await SWEEPS[kind](backend, key)

@@ -18,7 +18,9 @@ from .compat import StreamChannel, StreamTransformer, message_to_events
 
 TASKS = "hawser-tasks"
 
-warnings.filterwarnings("ignore", category=DeprecationWarning, module=__name__)  # the project cannot act on this module's calls
+warnings.filterwarnings(
+    "ignore", category=DeprecationWarning, module=__name__
+)  # the project cannot act on this module's calls
 
 
 class _AllChannels(StreamTransformer):
@@ -39,9 +41,13 @@ class _AllChannels(StreamTransformer):
 async def thread_parts(graph: Any, arguments: Json) -> AsyncGenerator[Part]:
     """Yield the events of all channels. Clients expect a checkpoint before its values, and LangGraph emits it after them."""
     values = None
-    async with await graph.astream_events(**arguments, version="v3", transformers=[_AllChannels]) as events:
+    async with await graph.astream_events(
+        **arguments, version="v3", transformers=[_AllChannels]
+    ) as events:
         async for event in events:
-            for part in _convert(event["method"], event["params"]["namespace"], event["params"]["data"]):
+            for part in _convert(
+                event["method"], event["params"]["namespace"], event["params"]["data"]
+            ):
                 if values and part.mode == "checkpoints":
                     yield part
                     yield values
@@ -62,19 +68,32 @@ def _convert(method: str, namespace: list[str], data: Any) -> Iterator[Part]:
         if "__interrupt__" in data:
             yield PAUSED
         nodes = (node for node in data if not node.startswith("__"))
-        yield from (Part(method, {"node": node, "values": data[node] or {}}, namespace, node) for node in nodes)
+        yield from (
+            Part(method, {"node": node, "values": data[node] or {}}, namespace, node)
+            for node in nodes
+        )
     elif method == "checkpoints":
         configs = {"id": data["config"], "parent_id": data.get("parent_config")}
-        ids = {name: config["configurable"]["checkpoint_id"] for name, config in configs.items() if config}
+        ids = {
+            name: config["configurable"]["checkpoint_id"]
+            for name, config in configs.items()
+            if config
+        }
         yield Part(method, {**ids, **pick(data["metadata"], ("step", "source"))}, namespace)
     elif method == "lifecycle":
         if data["event"] != "drained":  # another process continues the subgraph
             yield Part(method, data, data["namespace"])
     elif method == f"custom:{TASKS}":  # a task's input repeats the state
-        yield Part("tasks", {name: value for name, value in data["data"].items() if name != "input"}, data["namespace"])
+        yield Part(
+            "tasks",
+            {name: value for name, value in data["data"].items() if name != "input"},
+            data["namespace"],
+        )
     elif method.startswith("custom"):
         name = method.partition(":")[2]
-        yield Part("custom", {"name": name, "payload": data} if name else {"payload": data}, namespace)
+        yield Part(
+            "custom", {"name": name, "payload": data} if name else {"payload": data}, namespace
+        )
     elif method in ("values", "tools"):
         yield Part(method, data, namespace)
 
@@ -85,5 +104,15 @@ def _message_parts(namespace: list[str], message: Any, metadata: Json) -> Iterat
         events = message_to_events(message, message_id=message.id)
     node = metadata.get("langgraph_node", "")
     for event in events:
-        extra = {"metadata": {**event.get("metadata", {}), "langgraph_node": node}} if event["event"] == "message-start" else {}
-        yield Part("messages", {**event, **extra}, namespace, node, is_token=event["event"] == "content-block-delta")
+        extra = (
+            {"metadata": {**event.get("metadata", {}), "langgraph_node": node}}
+            if event["event"] == "message-start"
+            else {}
+        )
+        yield Part(
+            "messages",
+            {**event, **extra},
+            namespace,
+            node,
+            is_token=event["event"] == "content-block-delta",
+        )

@@ -23,13 +23,41 @@ from ._saver import is_by_id
 from ._wire import Fields, Json, checked, pick, unsupported
 
 SEND: Fields = {"id": int, "method": str, "params": dict}
-SUBSCRIBE: Fields = {"channels": [str], "namespaces": [[str]], "depth": range(1000), "since": range(2**53)}
-SHARED: Fields = pick(CREATE, ("config", "context", "metadata", "multitask_strategy", "strict_resume"))
-RUN_START: Fields = {**SHARED, "assistant_id": str, "input": object, "multitaskStrategy": CREATE["multitask_strategy"]}
-ANSWER: Fields = {"interrupt_id": str, "namespace": [str], "response": object}  # the id alone identifies an interrupt
+SUBSCRIBE: Fields = {
+    "channels": [str],
+    "namespaces": [[str]],
+    "depth": range(1000),
+    "since": range(2**53),
+}
+SHARED: Fields = pick(
+    CREATE, ("config", "context", "metadata", "multitask_strategy", "strict_resume")
+)
+RUN_START: Fields = {
+    **SHARED,
+    "assistant_id": str,
+    "input": object,
+    "multitaskStrategy": CREATE["multitask_strategy"],
+}
+ANSWER: Fields = {
+    "interrupt_id": str,
+    "namespace": [str],
+    "response": object,
+}  # the id alone identifies an interrupt
 RESPOND: Fields = {**SHARED, **ANSWER, **pick(COMMAND, ("update", "goto")), "responses": [dict]}
-CHANNELS = {"values", "updates", "messages", "tools", "lifecycle", "input", "checkpoints", "tasks", "custom"}
-GAP_NAME = "hawser.gap"  # the protocol has no event for a gap, so a reader must name this custom channel
+CHANNELS = {
+    "values",
+    "updates",
+    "messages",
+    "tools",
+    "lifecycle",
+    "input",
+    "checkpoints",
+    "tasks",
+    "custom",
+}
+GAP_NAME = (
+    "hawser.gap"  # the protocol has no event for a gap, so a reader must name this custom channel
+)
 # A client watches these channels on a second connection, which it does not synchronize with its commands and other events.
 # Python's client takes a replayed end for the end of the run that it is starting, and stops reading at an interrupt.
 WATCHER, WATCHER_DELAY = {"lifecycle", "input"}, 0.25  # seconds
@@ -45,9 +73,16 @@ async def send(call: Call) -> Json:
         options = await _answering_run(call, checked(params, RESPOND, within="params"))
     else:
         raise unsupported(f"the command {method!r}")
-    found = await Admission(call.backend, call.caller, call.id("thread_id"), options).admit("thread")
+    found = await Admission(call.backend, call.caller, call.id("thread_id"), options).admit(
+        "thread"
+    )
     meta = {"applied_through_seq": open_seq(found.thread)}
-    return {"type": "success", "id": call.options["id"], "result": {"run_id": found.run["run_id"]}, "meta": meta}
+    return {
+        "type": "success",
+        "id": call.options["id"],
+        "result": {"run_id": found.run["run_id"]},
+        "meta": meta,
+    }
 
 
 async def _answering_run(call: Call, params: Json) -> Json:
@@ -57,7 +92,11 @@ async def _answering_run(call: Call, params: Json) -> Json:
         raise HTTPException(422, "params.interrupt_id must be the id of an interrupt")
     allowed = await call.caller.authorize("threads.read", {"thread_id": call.id("thread_id")})
     _, thread = await call.records.get("threads", call.id("thread_id"), allowed)
-    if not (assistant_id := thread.get("assistant_id") or thread.get("graph_id") or thread["metadata"].get("graph_id")):
+    if not (
+        assistant_id := thread.get("assistant_id")
+        or thread.get("graph_id")
+        or thread["metadata"].get("graph_id")
+    ):
         raise HTTPException(409, "the thread has had no run, so it does not wait for an answer")
     command = {"resume": resume, **pick(params, ("update", "goto"))}
     return {**pick(params, SHARED), "assistant_id": str(assistant_id), "command": command}
@@ -83,9 +122,16 @@ async def _frames(call: Call, thread: Json, allowed: Filter) -> AsyncGenerator[s
             _, thread = await call.records.get("threads", thread["thread_id"], allowed)
         if not thread["open"]:
             since = min(since, SPAN * thread["ended"][-1]["first_attempt"])
-    async with contextlib.aclosing(Feed(call, thread, allowed, modes.__contains__).of_thread(since)) as batches:
+    async with contextlib.aclosing(
+        Feed(call, thread, allowed, modes.__contains__).of_thread(since)
+    ) as batches:
         async for batch in batches:
-            events = [each for event in batch for each in _selected(event, translator, options) if each.seq > since]
+            events = [
+                each
+                for event in batch
+                for each in _selected(event, translator, options)
+                if each.seq > since
+            ]
             if modes == WATCHER and any(event.mode == "input.requested" for event in events):
                 await asyncio.sleep(WATCHER_DELAY)
             yield "".join(map(_frame, events))
@@ -104,21 +150,38 @@ def _matches(event: Event, options: Json) -> bool:
     if channel == "custom" and channel not in options["channels"]:
         channel = f"custom:{json.loads(event.text).get('name', '')}"
     prefixes = options.get("namespaces")
-    is_selected = not prefixes or any(_is_below(event.namespace, prefix, options.get("depth")) for prefix in prefixes)
+    is_selected = not prefixes or any(
+        _is_below(event.namespace, prefix, options.get("depth")) for prefix in prefixes
+    )
     return is_selected and channel in options["channels"]
 
 
 def _is_below(namespace: Sequence[str], prefix: list[str], depth: int | None) -> bool:
     if len(namespace) < len(prefix) or (depth is not None and len(namespace) > len(prefix) + depth):
         return False
-    return all(wanted in (name, name.partition(":")[0]) for wanted, name in zip(prefix, namespace, strict=False))
+    return all(
+        wanted in (name, name.partition(":")[0])
+        for wanted, name in zip(prefix, namespace, strict=False)
+    )
 
 
 def _frame(event: Event) -> str:
     # JavaScript's client reads the run's id from an event id of this form.
     event_id = ":".join(("synth", event.run_id, str(event.seq), event.mode, *event.namespace))
-    params = {"namespace": event.namespace, "timestamp": event.millis, **({"node": event.node} if event.node else {})}
-    envelope = json.dumps({"type": "event", "event_id": event_id, "seq": event.seq, "method": event.mode, "params": params})
+    params = {
+        "namespace": event.namespace,
+        "timestamp": event.millis,
+        **({"node": event.node} if event.node else {}),
+    }
+    envelope = json.dumps(
+        {
+            "type": "event",
+            "event_id": event_id,
+            "seq": event.seq,
+            "method": event.mode,
+            "params": params,
+        }
+    )
     return frame(event.mode, envelope[:-2] + ', "data": ' + event.text + "}}", event.seq)
 
 
@@ -132,7 +195,9 @@ class _Translator:
     def __init__(self) -> None:
         self._run_id = ""
         self._values: dict[tuple[str, ...], str] = {}
-        self._partial: dict[tuple[str, ...], list[str]] = {}  # the ids of the messages since the last values, by namespace
+        self._partial: dict[
+            tuple[str, ...], list[str]
+        ] = {}  # the ids of the messages since the last values, by namespace
 
     def translate(self, event: Event) -> Iterator[Event]:
         """Yield the events that replace a stored event."""
@@ -149,7 +214,11 @@ class _Translator:
             self._values[namespace], self._partial[namespace] = event.text, []
             yield event
         elif event.protocol == "thread":
-            if event.mode == "messages" and '"message-start"' in event.text and (key := json.loads(event.text).get("id")):
+            if (
+                event.mode == "messages"
+                and '"message-start"' in event.text
+                and (key := json.loads(event.text).get("id"))
+            ):
                 self._partial.setdefault(namespace, []).append(key)
             yield event
 
@@ -169,14 +238,24 @@ class _Translator:
 
     def _end(self, event: Event) -> Iterator[Event]:
         outcome = json.loads(event.text)
-        if outcome["status"] != "success":  # otherwise a page would keep the partial messages below all later messages
+        if (
+            outcome["status"] != "success"
+        ):  # otherwise a page would keep the partial messages below all later messages
             retractions = list(self._retract(event._replace(seq=event.seq - 2)))
             yield from retractions
-            yield from (each._replace(seq=event.seq - 1, text=self._values[tuple(each.namespace)]) for each in retractions)
+            yield from (
+                each._replace(seq=event.seq - 1, text=self._values[tuple(each.namespace)])
+                for each in retractions
+            )
         interrupts = outcome.get("interrupts", [])
-        for i, each in enumerate(interrupts):  # JavaScript's client reads "payload", and Python's client reads "value"
+        for i, each in enumerate(
+            interrupts
+        ):  # JavaScript's client reads "payload", and Python's client reads "value"
             yield _derived(
-                event, "input.requested", {"interrupt_id": each["id"], "payload": each["value"], "value": each["value"]}, i
+                event,
+                "input.requested",
+                {"interrupt_id": each["id"], "payload": each["value"], "value": each["value"]},
+                i,
             )
         data = {"event": "interrupted" if outcome.get("is_paused") else "completed"}
         if "error" in outcome:

@@ -21,7 +21,18 @@ from ._backend import Backend, Call
 from ._config import STRATEGIES, checked_ttl
 from ._records import RECHECK, due_of, log, retried
 from ._state import OWN_TIMEOUT, own_idle, snapshot, snapshots, status_of
-from ._wire import IF_EXISTS, SORTED, Fields, Json, id_of, new_id, pick, plain, seconds_of, selection
+from ._wire import (
+    IF_EXISTS,
+    SORTED,
+    Fields,
+    Json,
+    id_of,
+    new_id,
+    pick,
+    plain,
+    seconds_of,
+    selection,
+)
 
 UPDATE: Fields = {"metadata": dict, "ttl": dict}
 CREATE: Fields = {**UPDATE, "thread_id": str, "if_exists": IF_EXISTS}
@@ -33,7 +44,16 @@ SEARCH: Fields = {
     "sort_by": {"thread_id", "status", "created_at", "updated_at", "state_updated_at"},
 }
 PRUNE: Fields = {"thread_ids": [str], "strategy": STRATEGIES}
-SHOWN = ("thread_id", "created_at", "updated_at", "metadata", "status", "ttl", "values", "interrupts")
+SHOWN = (
+    "thread_id",
+    "created_at",
+    "updated_at",
+    "metadata",
+    "status",
+    "ttl",
+    "values",
+    "interrupts",
+)
 ON_REQUEST = ("config", "state_updated_at")
 MAX_IDS = 1000
 
@@ -52,7 +72,9 @@ def _selection(call: Call) -> Sequence[str]:
 async def _view(call: Call, thread: Json, *, is_readable: bool = False) -> Json:
     """Return a thread as clients see it."""
     shows_state = await _shows_state(call, thread, is_readable=is_readable)
-    return await _view_with(call, thread, await snapshot(call.backend, thread, call.caller) if shows_state else None)
+    return await _view_with(
+        call, thread, await snapshot(call.backend, thread, call.caller) if shows_state else None
+    )
 
 
 async def _view_with(call: Call, thread: Json, state: StateSnapshot | Exception | None) -> Json:
@@ -61,10 +83,15 @@ async def _view_with(call: Call, thread: Json, state: StateSnapshot | Exception 
     shown = {"state_updated_at": thread["updated_at"], **thread, "values": None, "interrupts": {}}
     if isinstance(state, HawserError):
         raise state
-    if isinstance(state, Exception):  # one thread whose graph factory fails must not hide the others
+    if isinstance(
+        state, Exception
+    ):  # one thread whose graph factory fails must not hide the others
         log.error("thread %s is listed without its values", thread["thread_id"], exc_info=state)
     elif state:
-        shown.update(values=state.values, interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts})
+        shown.update(
+            values=state.values,
+            interrupts={task.id: task.interrupts for task in state.tasks if task.interrupts},
+        )
         if _restored.contradicts(thread, state):
             await _restored.reconcile(call.backend, thread["thread_id"], call.caller)
             shown |= pick((await call.records.find("threads", thread["thread_id"]))[1], ["status"])
@@ -80,7 +107,12 @@ def _ids(texts: list[str], name: str) -> list[str]:
 
 
 async def add(
-    backend: Backend, caller: Caller, options: Json, sources: dict[AsyncAgent, Json] | None = None, /, **fields: object
+    backend: Backend,
+    caller: Caller,
+    options: Json,
+    sources: dict[AsyncAgent, Json] | None = None,
+    /,
+    **fields: object,
 ) -> Json:
     """Authorize and create a thread. With ``if_exists="do_nothing"``, the caller must authorize access to the result.
 
@@ -99,13 +131,17 @@ async def add(
     thread |= {"config": {}, "open": [], "ended": [], "attempt": 0, **fields}
     allowed.check_write(thread)
     await records.learn(allowed)
-    has_checkpoints = "thread_id" in options and await backend.saver.aget_tuple({"configurable": {"thread_id": thread_id}})
+    has_checkpoints = "thread_id" in options and await backend.saver.aget_tuple(
+        {"configurable": {"thread_id": thread_id}}
+    )
     if not (has_checkpoints and caller.auth):  # checkpoints without a record have no known owner
         if has_checkpoints:
             thread["status"] = status_of(await snapshot(backend, thread, caller))
         if "thread_id" not in options or not (await records.find("threads", thread_id))[1]:
             if thread["status"] == "interrupted" and has_checkpoints:
-                async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
+                async with backend.saver.own(
+                    thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT
+                ) as own:
                     await asyncio.to_thread(backend.saver.adopt, own.sync)
             with contextlib.suppress(Conflict):
                 await _save_new(backend, thread, sources or {})
@@ -119,14 +155,19 @@ async def add(
 async def _save_new(backend: Backend, thread: Json, sources: dict[AsyncAgent, Json]) -> None:
     """Create a thread's record together with its served agent. Raise Conflict if the thread exists."""
     records = backend.records
-    agent, work = records.agent("threads", thread["thread_id"]), records.agent("work", thread["thread_id"])
+    agent, work = (
+        records.agent("threads", thread["thread_id"]),
+        records.agent("work", thread["thread_id"]),
+    )
     try:
         await records.save(agent, thread, {work: {}, **sources}, due=due_of(thread, records.now()))
     except Fenced:  # an agent stays fenced after its deletion
         if (await records.find("threads", thread["thread_id"]))[1]:
             raise Conflict("the thread exists") from None
         async with work.claim(ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
-            await records.save(agent, thread, {own: {}, **sources}, due=due_of(thread, records.now()))
+            await records.save(
+                agent, thread, {own: {}, **sources}, due=due_of(thread, records.now())
+            )
 
 
 async def create(call: Call) -> Json:
@@ -160,7 +201,11 @@ async def update(call: Call) -> Json | None:
         return thread
 
     thread = await retried(change)
-    return None if call.request.headers.get("prefer") == "return=minimal" else await _view(call, thread)
+    return (
+        None
+        if call.request.headers.get("prefer") == "return=minimal"
+        else await _view(call, thread)
+    )
 
 
 async def search(call: Call) -> list[Json]:
@@ -168,20 +213,26 @@ async def search(call: Call) -> list[Json]:
     options = {"metadata": {}, **call.options}
     allowed = await call.authorize(options)
     if "ids" in options:
-        named = [(await call.records.find("threads", key))[1] for key in _ids(options["ids"], "ids")]
+        named = [
+            (await call.records.find("threads", key))[1] for key in _ids(options["ids"], "ids")
+        ]
         named = [thread for thread in named if _records.matches(thread, allowed, options)]
         found = iter(sorted(named, key=lambda thread: thread["updated_at"], reverse=True))
     else:
         found = await call.records.scan("threads", allowed, options)
     page = await _records.page(found, options)
-    states = await snapshots(call.backend, [thread for thread in page if await _shows_state(call, thread)], call.caller)
+    states = await snapshots(
+        call.backend, [thread for thread in page if await _shows_state(call, thread)], call.caller
+    )
     return [await _view_with(call, thread, states.get(thread["thread_id"])) for thread in page]
 
 
 async def count(call: Call) -> int:
     """Count threads."""
     options = {"metadata": {}, **call.options}
-    return await _records.count(await call.records.scan("threads", await call.authorize(options), options))
+    return await _records.count(
+        await call.records.scan("threads", await call.authorize(options), options)
+    )
 
 
 async def copy(call: Call) -> Json:
@@ -192,8 +243,18 @@ async def copy(call: Call) -> Json:
             **pick(source, ("graph_id", "assistant_id", "config", "answered", "breakpoints")),
             "status": status_of(await snapshot(call.backend, source, call.caller)),
         }
-        target = (await add(call.backend, call.caller, pick(source, ("metadata", "ttl")), is_deleted=True, **fields))["thread_id"]
-        async with call.records.agent("work", target).claim(ttl=call.backend.ttl, timeout=OWN_TIMEOUT) as own:  # blocks _remove
+        target = (
+            await add(
+                call.backend,
+                call.caller,
+                pick(source, ("metadata", "ttl")),
+                is_deleted=True,
+                **fields,
+            )
+        )["thread_id"]
+        async with call.records.agent("work", target).claim(
+            ttl=call.backend.ttl, timeout=OWN_TIMEOUT
+        ) as own:  # blocks _remove
             agent, thread = await call.records.find("threads", target)
             if not thread.pop("is_deleted", False):
                 raise HTTPException(503, "the copy has timed out; repeat the request")
@@ -214,7 +275,9 @@ async def prune(call: Call) -> Json:
     ids, pruned = _ids(call.options["thread_ids"], "thread_ids"), 0
     for thread_id, allowed in [(key, await call.authorize({"thread_id": key})) for key in ids]:
         if _records.matches((await call.records.find("threads", thread_id))[1], allowed, {}):
-            await (_keep_latest if call.options.get("strategy") == "keep_latest" else _delete)(call.backend, thread_id, allowed)
+            await (_keep_latest if call.options.get("strategy") == "keep_latest" else _delete)(
+                call.backend, thread_id, allowed
+            )
             pruned += 1
     return {"pruned_count": pruned}
 
@@ -227,7 +290,9 @@ async def _keep_latest(backend: Backend, thread_id: str, allowed: Filter) -> Non
 async def _delete(backend: Backend, thread_id: str, allowed: Filter) -> None:
     async def mark() -> None:
         agent, thread = await backend.records.get("threads", thread_id, allowed)
-        await backend.records.save(agent, {**thread, "is_deleted": True}, due=backend.records.now() + RECHECK)
+        await backend.records.save(
+            agent, {**thread, "is_deleted": True}, due=backend.records.now() + RECHECK
+        )
 
     await retried(mark)
     await _remove(backend, thread_id)
@@ -260,7 +325,11 @@ async def sweep(backend: Backend, thread_id: str) -> float:
     if not thread.get("is_deleted"):
         if not thread.get("ttl"):
             return 0
-        if (expires := due_of(thread, max(map(seconds_of, pick(thread, ("updated_at", "restored_at")).values())))) > now:
+        if (
+            expires := due_of(
+                thread, max(map(seconds_of, pick(thread, ("updated_at", "restored_at")).values()))
+            )
+        ) > now:
             return expires
         if thread["open"]:
             return due_of(thread, now)

@@ -40,7 +40,11 @@ class UntrackedValueLost(BaseException):
 
 
 def _is_number(value: object) -> bool:
-    return value is None or type(value) in (bool, float) or (type(value) is int and abs(value) < MAX_COUNT)
+    return (
+        value is None
+        or type(value) in (bool, float)
+        or (type(value) is int and abs(value) < MAX_COUNT)
+    )
 
 
 def _is_counter(value: object) -> bool:
@@ -55,7 +59,9 @@ def _is_same(value: Any, given: object) -> bool:
     if not has_same_type:
         return False
     if isinstance(given, dict):
-        return list(value) == list(given) and all(_is_same(value[key], item) for key, item in given.items())
+        return list(value) == list(given) and all(
+            _is_same(value[key], item) for key, item in given.items()
+        )
     if isinstance(given, list):
         return len(value) == len(given) and all(map(_is_same, value, given))
     return bool(value == given)
@@ -73,8 +79,12 @@ class Untracked:
     def __init__(self, run_id: str, attempt: int, request: Json) -> None:
         self._run_id, self._attempt = run_id, attempt
         given = request["command"].get("update") if request["command"] else request.get("input")
-        self._given: Json = copy.deepcopy(given) if isinstance(given, dict) else {}  # a node can change the original in place
-        self._unsaved: dict[int, tuple[Json, Json]] = {}  # the metadata and the mark of each checkpoint, by the metadata's id
+        self._given: Json = (
+            copy.deepcopy(given) if isinstance(given, dict) else {}
+        )  # a node can change the original in place
+        self._unsaved: dict[
+            int, tuple[Json, Json]
+        ] = {}  # the metadata and the mark of each checkpoint, by the metadata's id
 
     def follow(self, steps: Steps) -> None:
         """Mark the checkpoints and the tasks of a graph."""
@@ -86,9 +96,17 @@ class Untracked:
             yield
 
         def mark_task(task_id: str, writes: Writes) -> Writes:
-            counts_as_finished = any(name not in WRITES_IDX_MAP and name not in steps.untracked for name, _ in writes)
-            is_repeated = task_id != NULL_TASK and not counts_as_finished  # a takeover does not apply a command's update again
-            return [*writes, (NO_WRITES, mark)] if not is_repeated and (mark := self._mark(steps, writes)) else writes
+            counts_as_finished = any(
+                name not in WRITES_IDX_MAP and name not in steps.untracked for name, _ in writes
+            )
+            is_repeated = (
+                task_id != NULL_TASK and not counts_as_finished
+            )  # a takeover does not apply a command's update again
+            return (
+                [*writes, (NO_WRITES, mark)]
+                if not is_repeated and (mark := self._mark(steps, writes))
+                else writes
+            )
 
         if steps.untracked:
             steps.on_checkpoint(mark_checkpoint)
@@ -110,7 +128,11 @@ class Untracked:
         writes, lost = list(saved.pending_writes or ()), set(own.get("lost", ()))
         for task_id, channel, value in saved.pending_writes or ():
             if channel == NO_WRITES and (mark := self._if_inherited(value)):
-                writes += [(task_id, name, kept) for name, kept in self._kept(mark).items() if name in steps.untracked]
+                writes += [
+                    (task_id, name, kept)
+                    for name, kept in self._kept(mark).items()
+                    if name in steps.untracked
+                ]
                 lost.update(mark["lost"])
         missing = lost & steps.untracked
 
@@ -130,18 +152,42 @@ class Untracked:
     def _mark(self, steps: Steps, writes: Writes) -> Json | None:
         values = {name: value for name, value in writes if name in steps.untracked}
         counters = {name: copy.copy(value) for name, value in values.items() if _is_counter(value)}
-        given = [name for name in values if name in self._given and _is_same(values[name], self._given[name])]
-        arguments = [value.arg for name, value in writes if name == TASKS and isinstance(value, Send)]
-        sent = {name for each in arguments if isinstance(each, dict) for name in steps.untracked.intersection(each)}
+        given = [
+            name
+            for name in values
+            if name in self._given and _is_same(values[name], self._given[name])
+        ]
+        arguments = [
+            value.arg for name, value in writes if name == TASKS and isinstance(value, Send)
+        ]
+        sent = {
+            name
+            for each in arguments
+            if isinstance(each, dict)
+            for name in steps.untracked.intersection(each)
+        }
         if not values and not sent:
             return None
         lost = sorted((sent | (values.keys() - {*counters, *given})) - UNTRACKED_CACHES)
-        return {"run_id": self._run_id, "attempt": self._attempt, "counters": counters, "given": given, "lost": lost}
+        return {
+            "run_id": self._run_id,
+            "attempt": self._attempt,
+            "counters": counters,
+            "given": given,
+            "lost": lost,
+        }
 
     def _kept(self, mark: Json) -> Json:
         """Return the values that a takeover restores from a mark."""
-        return {**{name: copy.deepcopy(self._given[name]) for name in mark["given"]}, **mark["counters"]}
+        return {
+            **{name: copy.deepcopy(self._given[name]) for name in mark["given"]},
+            **mark["counters"],
+        }
 
     def _if_inherited(self, mark: Any) -> Json:
         """Return a mark if an earlier attempt of this run has saved it, or else an empty dict."""
-        return mark if mark and mark["run_id"] == self._run_id and mark["attempt"] != self._attempt else {}
+        return (
+            mark
+            if mark and mark["run_id"] == self._run_id and mark["attempt"] != self._attempt
+            else {}
+        )

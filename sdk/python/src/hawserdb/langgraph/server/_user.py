@@ -43,7 +43,12 @@ class User:
     """
 
     def __init__(self, fields: Json, changed: Collection[str] = (), source: object = None) -> None:
-        self._fields = {"display_name": fields["identity"], "is_authenticated": True, "permissions": [], **fields}
+        self._fields = {
+            "display_name": fields["identity"],
+            "is_authenticated": True,
+            "permissions": [],
+            **fields,
+        }
         self._changed, self._source = changed, source
 
     def __getattr__(self, name: str) -> Any:
@@ -106,10 +111,20 @@ def authenticated_user(result: object) -> User | None:
     elif isinstance(result, Mapping):
         fields = dict(result)
     else:
-        names = (*STANDARD, *getattr(result, "__dict__", ()), *(getattr(result, "model_extra", None) or ()))
-        fields = {name: getattr(result, name) for name in names if not name.startswith("_") and hasattr(result, name)}
+        names = (
+            *STANDARD,
+            *getattr(result, "__dict__", ()),
+            *(getattr(result, "model_extra", None) or ()),
+        )
+        fields = {
+            name: getattr(result, name)
+            for name in names
+            if not name.startswith("_") and hasattr(result, name)
+        }
         items: Any = result if isinstance(result, Iterable) else ()
-        with contextlib.suppress(Exception):  # the SDK's protocol BaseUser also has items, but few classes implement them
+        with contextlib.suppress(
+            Exception
+        ):  # the SDK's protocol BaseUser also has items, but few classes implement them
             fields = {**{name: items[name] for name in items}, **fields}
     if not fields.get("identity") or not fields.get("is_authenticated", True):
         return None
@@ -124,7 +139,9 @@ def stored_copy(user: User) -> Json:
     for name in (*user, *_computed_fields(user._source)):
         key = str(name)
         copy[key], types[key] = None, CHANGED
-        with contextlib.suppress(Exception):  # properties, conversions and comparisons run the project's code
+        with contextlib.suppress(
+            Exception
+        ):  # properties, conversions and comparisons run the project's code
             value = user[name]
             copy[key] = plain(value)
             kind = type(value).__name__
@@ -134,7 +151,10 @@ def stored_copy(user: User) -> Json:
                 del types[key]
             else:
                 objects[key] = list(objects_in(value, copy[key]))
-    for name in ("identity", "display_name"):  # LangGraph and the records of crons need these fields
+    for name in (
+        "identity",
+        "display_name",
+    ):  # LangGraph and the records of crons need these fields
         if copy[name] is None and name in types:
             copy[name] = str(user[name])
     return {**copy, TYPES: types, OBJECTS: objects}
@@ -142,12 +162,15 @@ def stored_copy(user: User) -> Json:
 
 def _computed_fields(source: object) -> list[str]:
     """Return the names of an object's properties and slots, except those that Pydantic defines."""
-    classes = [each for each in type(source).__mro__ if each.__module__.partition(".")[0] != "pydantic"]
+    classes = [
+        each for each in type(source).__mro__ if each.__module__.partition(".")[0] != "pydantic"
+    ]
     return [
         name
         for each in classes
         for name, member in vars(each).items()
-        if not name.startswith("_") and (inspect.isdatadescriptor(member) or isinstance(member, functools.cached_property))
+        if not name.startswith("_")
+        and (inspect.isdatadescriptor(member) or isinstance(member, functools.cached_property))
     ]
 
 
@@ -156,7 +179,11 @@ def user_for_handlers(copy: Json) -> User:
     fields = {name: value for name, value in copy.items() if name not in (TYPES, OBJECTS)}
     if TYPES not in copy:  # release 0.4.0 stored null for any object
         return User(fields, [name for name, value in fields.items() if _contains_null(value)])
-    fields |= {name: RESTORERS[kind](fields[name]) for name, kind in copy[TYPES].items() if kind in RESTORERS}
+    fields |= {
+        name: RESTORERS[kind](fields[name])
+        for name, kind in copy[TYPES].items()
+        if kind in RESTORERS
+    }
     return User(fields, [name for name, kind in copy[TYPES].items() if kind not in RESTORERS])
 
 

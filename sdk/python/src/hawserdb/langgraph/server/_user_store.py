@@ -11,7 +11,17 @@ import copy
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
-from langgraph.store.base import BaseStore, GetOp, Item, ListNamespacesOp, MatchCondition, Op, PutOp, Result, SearchOp
+from langgraph.store.base import (
+    BaseStore,
+    GetOp,
+    Item,
+    ListNamespacesOp,
+    MatchCondition,
+    Op,
+    PutOp,
+    Result,
+    SearchOp,
+)
 from langgraph_sdk import Auth
 from starlette.exceptions import HTTPException
 
@@ -21,7 +31,9 @@ from .compat import handler_of, is_general
 
 T = TypeVar("T")
 Namespace = tuple[str, ...]
-NO_FILTER = "items have no metadata for a filter; add an @auth.on.store handler that checks the namespace"
+NO_FILTER = (
+    "items have no metadata for a filter; add an @auth.on.store handler that checks the namespace"
+)
 BLOCKED = 1.0  # seconds after which the server's event loop counts as blocked
 
 
@@ -71,7 +83,12 @@ class UserStore(BaseStore):
         """Authorize and execute operations."""
         given = list(ops)
         scoped = run_async(self._loop, lambda: self._authorize_all(given))
-        return [each.as_given(result) for each, result in zip(scoped, self._store.batch(each.op for each in scoped), strict=True)]
+        return [
+            each.as_given(result)
+            for each, result in zip(
+                scoped, self._store.batch(each.op for each in scoped), strict=True
+            )
+        ]
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Async version of :meth:`batch`."""
@@ -87,28 +104,54 @@ class UserStore(BaseStore):
             return await self._authorize_listing(op)
         if isinstance(op, SearchOp):
             actual, fields = await self._ask(
-                "search", op.namespace_prefix, pick(op._asdict(), ("filter", "query", "limit", "offset"))
+                "search",
+                op.namespace_prefix,
+                pick(op._asdict(), ("filter", "query", "limit", "offset")),
             )
-            return _Scoped(op._replace(namespace_prefix=actual, **fields), tuple(op.namespace_prefix), actual)
+            return _Scoped(
+                op._replace(namespace_prefix=actual, **fields), tuple(op.namespace_prefix), actual
+            )
         if isinstance(op, PutOp) and op.value is not None:
-            actual, fields = await self._ask("put", op.namespace, {"key": op.key, "value": copy.copy(op.value), "index": op.index})
+            actual, fields = await self._ask(
+                "put",
+                op.namespace,
+                {"key": op.key, "value": copy.copy(op.value), "index": op.index},
+            )
         else:
-            actual, fields = await self._ask("get" if isinstance(op, GetOp) else "delete", op.namespace, {"key": op.key})
+            actual, fields = await self._ask(
+                "get" if isinstance(op, GetOp) else "delete", op.namespace, {"key": op.key}
+            )
         return _Scoped(op._replace(namespace=actual, **fields), tuple(op.namespace), actual)
 
     async def _authorize_listing(self, op: ListNamespacesOp) -> _Scoped:
-        paths = {condition.match_type: tuple(condition.path) for condition in op.match_conditions or ()}
+        paths = {
+            condition.match_type: tuple(condition.path) for condition in op.match_conditions or ()
+        }
         if len(paths) < len(op.match_conditions or ()):
-            raise ValueError("with auth, a listing of namespaces may have only one prefix and one suffix")
+            raise ValueError(
+                "with auth, a listing of namespaces may have only one prefix and one suffix"
+            )
         given = paths.get("prefix", ())
-        options = {"suffix": paths.get("suffix"), **pick(op._asdict(), ("max_depth", "limit", "offset"))}
+        options = {
+            "suffix": paths.get("suffix"),
+            **pick(op._asdict(), ("max_depth", "limit", "offset")),
+        }
         actual, fields = await self._ask("list_namespaces", given, options)
         if "*" in actual[: max(len(actual) - len(given), 0)]:
-            raise PermissionError("the prefix that the store's handler has added contains *, which would match other users")
+            raise PermissionError(
+                "the prefix that the store's handler has added contains *, which would match other users"
+            )
         if fields["max_depth"] is not None:
             fields["max_depth"] += len(actual) - len(given)
-        conditions = (MatchCondition("prefix", actual), MatchCondition("suffix", tuple(fields.pop("suffix") or ())))
-        return _Scoped(op._replace(match_conditions=tuple(each for each in conditions if each.path), **fields), given, actual)
+        conditions = (
+            MatchCondition("prefix", actual),
+            MatchCondition("suffix", tuple(fields.pop("suffix") or ())),
+        )
+        return _Scoped(
+            op._replace(match_conditions=tuple(each for each in conditions if each.path), **fields),
+            given,
+            actual,
+        )
 
     async def _ask(self, action: str, namespace: Namespace, fields: Json) -> tuple[Namespace, Json]:
         """Return the namespace and the other fields as the handler has left them. Raise PermissionError for a denial."""
@@ -117,12 +160,16 @@ class UserStore(BaseStore):
         is_default = bool(auth and is_general(auth, "store", action))
         value: Json = {**fields, "namespace": given, **({"metadata": {}} if is_default else {})}
         try:
-            result = await (self._caller.with_stand_ins if is_default else self._caller).ask(f"store.{action}", value)
+            result = await (self._caller.with_stand_ins if is_default else self._caller).ask(
+                f"store.{action}", value
+            )
             if not is_default and Filter.of(result) != ANY:
                 raise HTTPException(403, NO_FILTER)
             return _without_repeated_prefix(namespace_in(value), given), pick(value, fields)
         except HTTPException as error:
-            if is_default and await _denies_everything(handler):  # a default for clients, which does not concern graphs
+            if is_default and await _denies_everything(
+                handler
+            ):  # a default for clients, which does not concern graphs
                 return given, fields
             raise PermissionError(f"the graph may not use store.{action}: {error.detail}") from None
 

@@ -22,7 +22,13 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import orjson
-from langchain_core.messages import AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage
+from langchain_core.messages import (
+    AIMessage,
+    AIMessageChunk,
+    HumanMessage,
+    SystemMessage,
+    ToolMessage,
+)
 from langgraph.types import Interrupt, Send
 from pydantic import BaseModel, SecretBytes, SecretStr, TypeAdapter
 from starlette.exceptions import HTTPException
@@ -36,11 +42,24 @@ PAGE: Fields = {"limit": range(1, 1001), "offset": range(MAX_SCAN)}
 SORTED: Fields = {**PAGE, "sort_order": {"asc", "desc"}, "select": [str]}
 OPTIONS = orjson.OPT_NON_STR_KEYS | orjson.OPT_SERIALIZE_NUMPY | orjson.OPT_PASSTHROUGH_DATACLASS
 IF_EXISTS = {"raise", "do_nothing"}
-MESSAGES = {AIMessage, AIMessageChunk, HumanMessage, SystemMessage, ToolMessage}  # these classes have no custom serializers
+MESSAGES = {
+    AIMessage,
+    AIMessageChunk,
+    HumanMessage,
+    SystemMessage,
+    ToolMessage,
+}  # these classes have no custom serializers
 LONG_NUMBER = re.compile(rb"\d{19}")
 VALUES = "values."  # the prefix that selects one key of a state
 MAX_TYPES = 1000  # classes whose JSON form is cached
-TYPES = {str: "a string", dict: "an object", list: "a list", bool: "true or false", int: "an integer", float: "a number"}
+TYPES = {
+    str: "a string",
+    dict: "an object",
+    list: "a list",
+    bool: "true or false",
+    int: "an integer",
+    float: "a number",
+}
 
 
 def unsupported(name: str) -> HTTPException:
@@ -48,7 +67,9 @@ def unsupported(name: str) -> HTTPException:
     return HTTPException(422, f"{name} is not supported by Hawser's server")
 
 
-def checked(given: object, fields: Fields, *, required: Collection[str] = (), within: str = "") -> Json:
+def checked(
+    given: object, fields: Fields, *, required: Collection[str] = (), within: str = ""
+) -> Json:
     """Return the fields of an object that are not null. Raise 422 for an unknown, missing or malformed field."""
     if not isinstance(given, dict):
         raise HTTPException(422, f"{within or 'the body'} must be a JSON object")
@@ -94,7 +115,11 @@ def from_query(texts: Sequence[str], rule: Any) -> object:
     except ValueError:
         value = texts[-1]
     if isinstance(rule, list):
-        return value if isinstance(value, list) else [part for text in texts for part in text.split(",")]
+        return (
+            value
+            if isinstance(value, list)
+            else [part for text in texts for part in text.split(",")]
+        )
     return bool(value) if rule is bool and value in (0, 1) else value
 
 
@@ -113,7 +138,9 @@ def new_id() -> str:
 
 def timestamp_of(seconds: float) -> str:
     """Convert seconds since 1970 to a timestamp that sorts as text."""
-    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(timespec="microseconds")
+    return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).isoformat(
+        timespec="microseconds"
+    )
 
 
 def seconds_of(text: str) -> float:
@@ -150,7 +177,9 @@ def selected(state: Json, options: Json) -> Json:
     whole = [name for name in names if not name.startswith(VALUES)]
     found = pick(state, selection({"select": whole}, list(state))) if whole or not keys else {}
     if keys and "values" not in found:
-        found["values"] = pick(state["values"], keys) if isinstance(state["values"], dict) else state["values"]
+        found["values"] = (
+            pick(state["values"], keys) if isinstance(state["values"], dict) else state["values"]
+        )
     return found
 
 
@@ -170,7 +199,9 @@ def encode(value: object) -> bytes:
     try:
         return orjson.dumps(value, _convert, OPTIONS)
     except TypeError:  # orjson rejects lone surrogates and very large integers
-        finite = json.loads(json.dumps(value, default=_convert, skipkeys=True), parse_constant=lambda _: None)
+        finite = json.loads(
+            json.dumps(value, default=_convert, skipkeys=True), parse_constant=lambda _: None
+        )
         return json.dumps(finite, ensure_ascii=False).encode(errors="replace")
 
 
@@ -186,7 +217,9 @@ def exact(fields: Mapping[str, Any], name: str) -> Json:
         try:
             found[str(key)] = json.loads(json.dumps(value, default=_json_form, allow_nan=False))
         except (TypeError, ValueError):
-            raise HTTPException(500, f"{key!r} in {name} has no JSON form; convert it to a string in the handler") from None
+            raise HTTPException(
+                500, f"{key!r} in {name} has no JSON form; convert it to a string in the handler"
+            ) from None
     return found
 
 
@@ -201,7 +234,9 @@ def _convert(value: Any) -> object:
 @functools.lru_cache(MAX_TYPES)
 def _warn_once(name: str) -> None:
     if not name.startswith("hawserdb."):  # the server hides its own objects
-        logging.getLogger("hawserdb").warning("values of the class %s have no JSON form, so clients receive null", name)
+        logging.getLogger("hawserdb").warning(
+            "values of the class %s have no JSON form, so clients receive null", name
+        )
 
 
 @functools.lru_cache(MAX_TYPES)
@@ -226,12 +261,20 @@ def _model_fields(model: BaseModel) -> object:
 
 def _json_form(value: Any) -> object:
     """Convert an object that JSON lacks, or raise TypeError."""
-    if isinstance(value, BaseModel):  # model_dump is slow, and each "values" event contains all messages
-        return {**vars(value), **(value.model_extra or {})} if type(value) in MESSAGES else _model_fields(value)
+    if isinstance(
+        value, BaseModel
+    ):  # model_dump is slow, and each "values" event contains all messages
+        return (
+            {**vars(value), **(value.model_extra or {})}
+            if type(value) in MESSAGES
+            else _model_fields(value)
+        )
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Interrupt):
-            return {name: item for name, item in fields.items() if item is not None or name == "value"}
+            return {
+                name: item for name, item in fields.items() if item is not None or name == "value"
+            }
         return fields
     if isinstance(value, Send):
         return {"node": value.node, "input": value.arg}
@@ -252,7 +295,9 @@ def _json_form(value: Any) -> object:
     kind: Any = type(value)
     if kind.__module__ == "numpy" and hasattr(value, "tolist"):
         return value.tolist()
-    if not isinstance(value, (SecretStr, SecretBytes)) and (adapter := _adapter(kind)):  # all secrets have one form
+    if not isinstance(value, (SecretStr, SecretBytes)) and (
+        adapter := _adapter(kind)
+    ):  # all secrets have one form
         with contextlib.suppress(Exception):
             return adapter.dump_python(value, mode="json", warnings="error")
     raise TypeError(f"{type(value).__name__} has no JSON form")

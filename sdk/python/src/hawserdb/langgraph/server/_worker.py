@@ -43,7 +43,13 @@ async def work(backend: Backend) -> None:
 
     async with excuses.saving(backend.draining):
         await backend.hawser.serve(
-            f"{PREFIX}/work", step, start=Json(), ttl=backend.ttl, step_limit=None, stop=backend.draining, grace=backend.grace
+            f"{PREFIX}/work",
+            step,
+            start=Json(),
+            ttl=backend.ttl,
+            step_limit=None,
+            stop=backend.draining,
+            grace=backend.grace,
         )
 
 
@@ -58,7 +64,12 @@ class Attempt:
     _own: AsyncOwned
 
     def __init__(self, backend: Backend, turn: AsyncServeTurn[Json], excuses: Excuses) -> None:
-        self._backend, self._records, self._turn, self._excuses = backend, backend.records, turn, excuses
+        self._backend, self._records, self._turn, self._excuses = (
+            backend,
+            backend.records,
+            turn,
+            excuses,
+        )
         self._thread_id = turn.agent.name.rpartition("/")[2]
         self._continues = False  # whether an earlier attempt has stored the run's input
         self._is_stopped = False  # whether a cancellation or a timeout has stopped the graph
@@ -77,9 +88,15 @@ class Attempt:
         if (message := await self._turn.receive()) and _restored.is_notice(message.payload):
             await _restored.reconcile(self._backend, self._thread_id, was_restored=True)
         await self._load()
-        entry = min(self._thread["open"], key=lambda entry: ("attempt" not in entry, self._delay(entry)), default=None)
+        entry = min(
+            self._thread["open"],
+            key=lambda entry: ("attempt" not in entry, self._delay(entry)),
+            default=None,
+        )
         if entry and not self._delay(entry) and not self._backend.draining.is_set():
-            self._run_agent, self._run = await self._records.find("runs", self._thread_id, entry["run_id"])
+            self._run_agent, self._run = await self._records.find(
+                "runs", self._thread_id, entry["run_id"]
+            )
             if "request" not in self._run:  # an operator has restored the thread without this run
                 self._turn.check()
                 await _restored.reconcile(self._backend, self._thread_id, was_restored=True)
@@ -87,24 +104,37 @@ class Attempt:
                 return
             self._caller = Caller.of(self._backend.project.auth, self._run)
             is_last = await self._is_last(entry)
-            if (is_last and last_attempt.locked()) or not self._backend.may_execute(self._thread_id):
+            if (is_last and last_attempt.locked()) or not self._backend.may_execute(
+                self._thread_id
+            ):
                 self._turn.sleep_for(LAST_DELAY)
                 return
             async with (
                 last_attempt if is_last else contextlib.nullcontext(),
-                self._backend.saver.own(self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT) as self._own,
+                self._backend.saver.own(
+                    self._thread_id, ttl=self._backend.ttl, timeout=OWN_TIMEOUT
+                ) as self._own,
             ):
                 if await retried(self._begin, self._load):
                     with self._excuses.watching(self._thread_id, self._entry):
                         await self._execute()
         if self._thread["open"]:
-            self._turn.sleep_for(max(min(map(self._delay, self._thread["open"])), WATCH_DELAY * self._backend.draining.is_set()))
+            self._turn.sleep_for(
+                max(
+                    min(map(self._delay, self._thread["open"])),
+                    WATCH_DELAY * self._backend.draining.is_set(),
+                )
+            )
         else:
             self._turn.sleep_until(None)
 
     def _delay(self, entry: Json) -> float:
         """Return the seconds until a run is due."""
-        return 0 if "attempt" in entry or "cancel" in entry else max(float(entry.get("not_before", 0)) - self._records.now(), 0)
+        return (
+            0
+            if "attempt" in entry or "cancel" in entry
+            else max(float(entry.get("not_before", 0)) - self._records.now(), 0)
+        )
 
     async def _load(self) -> None:
         self._agent, thread = await self._records.find("threads", self._thread_id)
@@ -141,13 +171,17 @@ class Attempt:
         thread, run = self._thread, self._run
         thread["attempt"] += 1
         if "attempt" in entry:
-            run_id, checkpoint = await asyncio.to_thread(self._backend.saver.position, self._thread_id)
+            run_id, checkpoint = await asyncio.to_thread(
+                self._backend.saver.position, self._thread_id
+            )
             count_failure(entry, checkpoint)
             self._continues = run_id == run["run_id"]
         else:
             entry.update(first_attempt=thread["attempt"], version=self._agent.head + 1)
             if "restored_at" in thread:  # the checkpoints can be newer than the record
-                self._continues = (await asyncio.to_thread(self._backend.saver.position, self._thread_id))[0] == run["run_id"]
+                self._continues = (
+                    await asyncio.to_thread(self._backend.saver.position, self._thread_id)
+                )[0] == run["run_id"]
         entry["attempt"] = thread["attempt"]
         if "cancel" not in entry:
             thread.update(pick(run, ("graph_id", "assistant_id")))
@@ -159,9 +193,17 @@ class Attempt:
     async def _execute(self) -> None:
         entry = self._entry
         events = EventWriter(self._records, self._turn, self._run, entry["attempt"])
-        start = {"attempt": entry["attempt"] - entry["first_attempt"] + 1, "graph_id": self._run["graph_id"]}
+        start = {
+            "attempt": entry["attempt"] - entry["first_attempt"] + 1,
+            "graph_id": self._run["graph_id"],
+        }
         async with events.sending():
-            await events.add(Part(START, {**start, "answers": [key for key in entry["answers"] if key != BREAKPOINT]}))
+            await events.add(
+                Part(
+                    START,
+                    {**start, "answers": [key for key in entry["answers"] if key != BREAKPOINT]},
+                )
+            )
             result = await self._call_graph(events)
             if result and (outcome := await retried(lambda: self._end(result), self._reload)):
                 await events.add(Part(END, outcome))
@@ -176,13 +218,32 @@ class Attempt:
         timeout, entry = self._backend.run_timeout, self._entry
         roll_back = functools.partial(self._roll_back, entry["version"])
         execution = Execution(
-            self._backend, self._thread, self._run, self._caller, events, entry, self._continues, self._note, roll_back
+            self._backend,
+            self._thread,
+            self._run,
+            self._caller,
+            events,
+            entry,
+            self._continues,
+            self._note,
+            roll_back,
         )
-        async with background(execution.result()) as graph, background(self._await_cancellation()) as cancellation:
-            done, _ = await asyncio.wait([graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+        async with (
+            background(execution.result()) as graph,
+            background(self._await_cancellation()) as cancellation,
+        ):
+            done, _ = await asyncio.wait(
+                [graph, cancellation], timeout=timeout, return_when=asyncio.FIRST_COMPLETED
+            )
             self._is_stopped = graph not in done
         if not done:
-            return Result(failure("TimeoutError", f"the run has exceeded the server's --run-timeout of {timeout:g} s", "timeout"))
+            return Result(
+                failure(
+                    "TimeoutError",
+                    f"the run has exceeded the server's --run-timeout of {timeout:g} s",
+                    "timeout",
+                )
+            )
         if graph not in done:
             cancellation.result()
             return Result({"status": "interrupted"})
@@ -196,7 +257,11 @@ class Attempt:
         async def change() -> None:
             agent, thread = await self._records.find("threads", self._thread_id)
             self._check()
-            if thread and not thread.get("is_deleted") and (entry := _runs.entry_of(thread, self._run["run_id"])):
+            if (
+                thread
+                and not thread.get("is_deleted")
+                and (entry := _runs.entry_of(thread, self._run["run_id"]))
+            ):
                 entry.update(fields)
                 await self._records.save(agent, thread)
 
@@ -226,7 +291,10 @@ class Attempt:
         elif entry.get("cancel") != "rollback" and not result.keeps_questions:
             thread["answered"] = [*thread.get("answered", ()), *entry["answers"]][-MAX_ANSWERED:]
         outcome["checkpoint_id"] = self._backend.saver.newest(self._thread_id)
-        thread["ended"] = [*thread["ended"], pick(entry, ("run_id", "position", "first_attempt", "attempt"))][-MAX_ENDED:]
+        thread["ended"] = [
+            *thread["ended"],
+            pick(entry, ("run_id", "position", "first_attempt", "attempt")),
+        ][-MAX_ENDED:]
         self._turn.check()
         await _runs.end(self._records, self._agent, thread, self._run_agent, self._run, outcome)
         return outcome
@@ -241,18 +309,30 @@ class Attempt:
             self._thread["status"] = "error"
             return
         if outcome["status"] == "success":
-            outcome.update(is_paused=status_of(state) == "interrupted", interrupts=plain(questions(state)))
-        is_at_breakpoint = "error" in outcome and state.next and not any(task.error for task in state.tasks)
+            outcome.update(
+                is_paused=status_of(state) == "interrupted", interrupts=plain(questions(state))
+            )
+        is_at_breakpoint = (
+            "error" in outcome and state.next and not any(task.error for task in state.tasks)
+        )
         if outcome.get("is_paused") or questions(state) or is_at_breakpoint:
             self._thread["status"] = "interrupted"
         if outcome.get("is_paused") and not questions(state):
-            self._thread["breakpoints"] = [*self._thread.get("breakpoints", ()), checkpoint_id_of(state)][-MAX_BREAKPOINTS:]
+            self._thread["breakpoints"] = [
+                *self._thread.get("breakpoints", ()),
+                checkpoint_id_of(state),
+            ][-MAX_BREAKPOINTS:]
 
     async def _roll_back(self, number: int) -> bool:
         """Restore the checkpoints as of the version of the thread's record with which the run began, if that version exists."""
         async for version in self._agent.versions():
             if version.number == number:
-                await asyncio.to_thread(self._backend.saver.roll_back, self._own.sync, version.created_at)
+                await asyncio.to_thread(
+                    self._backend.saver.roll_back, self._own.sync, version.created_at
+                )
                 return True
-        log.warning("cannot roll back run %s, because its thread's record has lost the version of its start", self._run["run_id"])
+        log.warning(
+            "cannot roll back run %s, because its thread's record has lost the version of its start",
+            self._run["run_id"],
+        )
         return False

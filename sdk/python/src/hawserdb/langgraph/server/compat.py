@@ -24,14 +24,22 @@ IS_RUN = "__is_for_execution__"  # in a factory's config; factories that were wr
 NO_WRITES = "__no_writes__"  # a channel whose value LangGraph saves, and otherwise ignores
 PUT_CHECKPOINT = "_put_checkpoint"  # the method with which a loop creates and saves a checkpoint
 SNAPSHOTS = "_delta_channels_forced_snapshot"  # the delta channels that a loop's next saved checkpoint contains in full
-UNTRACKED_CACHES = {"_blob_payloads"}  # Deep Agents reads the values of this channel from its backend again
+UNTRACKED_CACHES = {
+    "_blob_payloads"
+}  # Deep Agents reads the values of this channel from its backend again
 
 LANGGRAPH.refuse_newer()
 
 _LOOP, _NODE = "langgraph.pregel._loop.PregelLoop", "langgraph.pregel._read.PregelNode"
 _LANGGRAPH_PARTS = {
-    **{f"{_LOOP}.{name}": "" for name in ("channels", "output_keys", "tasks", "tick.control", SNAPSHOTS)},
-    **{f"{_LOOP}.{name}": "" for name in ("put_writes", PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")},
+    **{
+        f"{_LOOP}.{name}": ""
+        for name in ("channels", "output_keys", "tasks", "tick.control", SNAPSHOTS)
+    },
+    **{
+        f"{_LOOP}.{name}": ""
+        for name in ("put_writes", PUT_CHECKPOINT, "checkpoint_metadata", "updated_channels")
+    },
     "langgraph._internal._constants.NO_WRITES": "=" + NO_WRITES,
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
     "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
@@ -69,7 +77,9 @@ with SDK.checked(dict.fromkeys(_SDK_PARTS, "")):
 def connect_local_clients(app: object) -> None:
     """Make each later ``get_client()`` without a URL call an ASGI application."""
     os.environ["__LANGGRAPH_DEFER_LOOPBACK_TRANSPORT"] = "true"
-    vars(_client)["_registered_transports"] = types.SimpleNamespace(append=lambda transport: setattr(transport, "app", app))
+    vars(_client)["_registered_transports"] = types.SimpleNamespace(
+        append=lambda transport: setattr(transport, "app", app)
+    )
 
 
 def authenticator_of(auth: Auth) -> Any:
@@ -79,8 +89,12 @@ def authenticator_of(auth: Auth) -> Any:
 
 def handler_of(auth: Auth, resource: str, action: str) -> Any:
     """Return the most specific function of ``@auth.on``, or None."""
-    candidates = [auth._handlers.get(key) for key in ((resource, action), (resource, "*"), ("*", action))]
-    return next((handlers[-1] for handlers in (*candidates, auth._global_handlers) if handlers), None)
+    candidates = [
+        auth._handlers.get(key) for key in ((resource, action), (resource, "*"), ("*", action))
+    ]
+    return next(
+        (handlers[-1] for handlers in (*candidates, auth._global_handlers) if handlers), None
+    )
 
 
 def is_general(auth: Auth, resource: str, action: str) -> bool:
@@ -146,7 +160,12 @@ class LoopHook:
     """Replaces a method of one loop. LangGraph needs a bound method, and the saver needs the loop to be freed at once."""
 
     def __init__(self, loop: Any, name: str, function: Callable[..., Any]) -> None:
-        self._loop, self._name, self._function, self._earlier = weakref.ref(loop), name, function, vars(loop).get(name)
+        self._loop, self._name, self._function, self._earlier = (
+            weakref.ref(loop),
+            name,
+            function,
+            vars(loop).get(name),
+        )
         setattr(loop, name, self._call)
 
     def _call(self, *args: Any, **options: Any) -> Any:
@@ -186,7 +205,9 @@ def without_validation(graph: Any) -> Any:
     if not isinstance(graph, Pregel):
         return graph
     nodes = {
-        name: node.copy({"mapper": None, "subgraphs": [without_validation(each) for each in node.subgraphs]})
+        name: node.copy(
+            {"mapper": None, "subgraphs": [without_validation(each) for each in node.subgraphs]}
+        )
         for name, node in graph.nodes.items()
     }
     return copy_of(graph, nodes=nodes)
@@ -196,14 +217,20 @@ def validate_input(graph: Any, name: str, values: Mapping[str, Any]) -> None:
     """Raise the error that a node's state class has for the values of a graph."""
     node = graph.nodes.get(name)
     if node and node.mapper:
-        managed = {key: 1 for key in node.channels if isinstance(graph.channels.get(key), type)}  # such as RemainingSteps
+        managed = {
+            key: 1 for key in node.channels if isinstance(graph.channels.get(key), type)
+        }  # such as RemainingSteps
         node.mapper({**managed, **{key: values[key] for key in node.channels if key in values}})
 
 
 def subgraph_of(graph: Any, name: str) -> tuple[Any, bool]:
     """Return the local subgraph of a node or None, and whether that subgraph is the node itself."""
     node = graph.nodes.get(name)
-    subgraph = next((each for each in node.subgraphs[:1] if isinstance(each, Pregel)), None) if node else None
+    subgraph = (
+        next((each for each in node.subgraphs[:1] if isinstance(each, Pregel)), None)
+        if node
+        else None
+    )
     return subgraph, subgraph is not None and subgraph is node.bound
 
 
