@@ -42,7 +42,7 @@ def offered(name):
     """Return the lines of a recording for the current package."""
     lines = set(of_command(COMMANDS[name]))
     if ".langgraph.server" in MODULES[name]:
-        routes = importlib.import_module("hawserdb.langgraph.server._routes").ROUTES
+        routes = importlib.import_module("hawserdb.langgraph.server._api.routes").ROUTES
         lines.update(
             f"the LangGraph server has the route {route.method} {route.path}" for route in routes
         )

@@ -28,9 +28,9 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route
 
 from hawserdb import OwnershipLost
-from hawserdb.langgraph.server._admission import Admission
-from hawserdb.langgraph.server._saver import ServerSaver
-from hawserdb.langgraph.server._worker import Attempt
+from hawserdb.langgraph.server._graph.saver import ServerSaver
+from hawserdb.langgraph.server._resources.admission import Admission
+from hawserdb.langgraph.server._worker.worker import Attempt
 
 
 def crash_point(name):

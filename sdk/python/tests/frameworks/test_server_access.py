@@ -15,16 +15,16 @@ from langgraph_sdk import Auth
 from server_users import ObjectId
 from test_server_records import MANY, run  # noqa: F401
 
-from hawserdb.langgraph.server import _records
-from hawserdb.langgraph.server._auth import Caller, Filter
-from hawserdb.langgraph.server._user import (
+from hawserdb.langgraph.server._access.auth import Caller, Filter
+from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,
     stored_copy,
     user_for_graphs,
 )
-from hawserdb.langgraph.server._user_store import UserStore
-from hawserdb.langgraph.server._wire import plain
+from hawserdb.langgraph.server._access.user_store import UserStore
+from hawserdb.langgraph.server._common.wire import plain
+from hawserdb.langgraph.server._storage import records as _records
 
 KEY = uuid.UUID(int=7)
 
@@ -156,7 +156,13 @@ def search(run, monkeypatch):  # noqa: F811
 @pytest.mark.parametrize("is_from_0_4_0", [False, True])
 @pytest.mark.parametrize(("anns", "bens", "rule"), FILTERS)
 def test_a_search_reads_no_thread_of_another_user(
-    run, search, anns, bens, rule, is_from_0_4_0, others  # noqa: F811
+    run,
+    search,
+    anns,
+    bens,
+    rule,
+    is_from_0_4_0,
+    others,  # noqa: F811
 ):  # noqa: F811, RUF100
     async def fill(records):
         for name, value in {"ben": bens, **{f"ann{number}": anns for number in range(5)}}.items():

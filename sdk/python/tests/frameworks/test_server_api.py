@@ -20,8 +20,8 @@ from wait import until
 
 from hawserdb import Invalid
 from hawserdb.langgraph import HawserSaver
-from hawserdb.langgraph.server._project import Project
-from hawserdb.langgraph.server._records import due_order
+from hawserdb.langgraph.server._project.loader import Project
+from hawserdb.langgraph.server._storage.records import due_order
 
 
 @pytest.fixture(scope="module")

@@ -14,9 +14,9 @@ import pytest
 from server_processes import Deployment, say, texts, turns
 
 from hawserdb import NotFound, VersionGone
-from hawserdb.langgraph.server._auth import Filter
-from hawserdb.langgraph.server._records import contains
-from hawserdb.langgraph.server._routes import ROUTES
+from hawserdb.langgraph.server._access.auth import Filter
+from hawserdb.langgraph.server._api.routes import ROUTES
+from hawserdb.langgraph.server._storage.records import contains
 
 RUN = {"assistant_id": "chat", "input": say("hi")}
 CRON = {**RUN, "schedule": "7 3 29 2 *"}

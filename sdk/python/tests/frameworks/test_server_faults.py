@@ -12,7 +12,7 @@ import pytest
 from server_processes import TIMEOUT, Deployment, command, say, subscribe, texts, turns
 from wait import until
 
-from hawserdb.langgraph.server._records import due_order
+from hawserdb.langgraph.server._storage.records import due_order
 
 
 @pytest.fixture(scope="module")

@@ -16,8 +16,8 @@ from test_server_projects import load  # noqa: F401  # a fixture
 from wait import until
 
 from hawserdb import Invalid
-from hawserdb.langgraph.server._factory import Factory, typed_context
-from hawserdb.langgraph.server._state import _graph_key
+from hawserdb.langgraph.server._project.factory import Factory, typed_context
+from hawserdb.langgraph.server._resources.state import _graph_key
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ import pytest
 from test_private_names import CLEAR_ERROR, error_of_import, remove
 
 from hawserdb import Invalid
-from hawserdb.langgraph.server._project import Project
+from hawserdb.langgraph.server._project.loader import Project
 from hawserdb.langgraph.server._startup import log_notes
 
 GRAPH = "def graph(): return __name__"

@@ -16,10 +16,10 @@ import pytest
 from server_processes import Deployment, say
 
 from hawserdb.aio import AsyncHawser
-from hawserdb.langgraph.server import _records
-from hawserdb.langgraph.server._auth import ANY, Filter
-from hawserdb.langgraph.server._records import Records
+from hawserdb.langgraph.server._access.auth import ANY, Filter
 from hawserdb.langgraph.server._startup import record_project
+from hawserdb.langgraph.server._storage import records as _records
+from hawserdb.langgraph.server._storage.records import Records
 from model.node import Node
 
 MANY = {f"key{i}": "text" for i in range(20)}

@@ -26,8 +26,8 @@ from wait import until
 
 from hawserdb import Invalid
 from hawserdb.dev import binary
-from hawserdb.langgraph.server._config import Findings, HeaderPatterns, Http, read_config
-from hawserdb.langgraph.server._factory import Factory
+from hawserdb.langgraph.server._project.config import Findings, HeaderPatterns, Http, read_config
+from hawserdb.langgraph.server._project.factory import Factory
 from hawserdb.langgraph.server._startup import log_notes
 
 Alias = ServerRuntime[Settings]

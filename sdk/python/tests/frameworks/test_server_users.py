@@ -20,17 +20,17 @@ from starlette.exceptions import HTTPException
 from wait import until
 
 from hawserdb.langgraph import HawserStore
-from hawserdb.langgraph.server._auth import Caller, Filter
-from hawserdb.langgraph.server._records import due_order
-from hawserdb.langgraph.server._user import (
+from hawserdb.langgraph.server._access.auth import Caller, Filter
+from hawserdb.langgraph.server._access.user import (
     ChangedField,
     authenticated_user,
     stored_copy,
     user_for_graphs,
     user_for_handlers,
 )
-from hawserdb.langgraph.server._user_store import UserStore
-from hawserdb.langgraph.server._wire import plain
+from hawserdb.langgraph.server._access.user_store import UserStore
+from hawserdb.langgraph.server._common.wire import plain
+from hawserdb.langgraph.server._storage.records import due_order
 
 GRAPHS = {
     name: f"server_users:{name}"

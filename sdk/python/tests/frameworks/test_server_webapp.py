@@ -18,9 +18,9 @@ from starlette.routing import Mount, Route
 from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect
 
-from hawserdb.langgraph.server._headers import select_headers
-from hawserdb.langgraph.server._own_app import replaces
-from hawserdb.langgraph.server._routes import ROUTES
+from hawserdb.langgraph.server._api.own_app import replaces
+from hawserdb.langgraph.server._api.routes import ROUTES
+from hawserdb.langgraph.server._project.headers import select_headers
 
 GRAPHS = {
     "chat": "server_project:chat",

@@ -23,21 +23,21 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from ...aio import AsyncHawser
 from ...errors import HawserError, Invalid
-from ._auth import SERVER
-from ._backend import Backend
-from ._dispatch import HEALTH, dispatch, dispatch_other, on_error, route_path
-from ._exits import catch_exits_of_tasks
-from ._guard import Guard
-from ._local import CALLER, LocalApp, acting_as
-from ._own_app import OwnMiddleware, replaces, serves
-from ._project import Project
-from ._records import log
-from ._response import error_response, json_response
-from ._routes import ADDED_ROUTES, ROUTES
+from ._access.auth import SERVER
+from ._access.local import CALLER, LocalApp, acting_as
+from ._api.dispatch import HEALTH, dispatch, dispatch_other, on_error, route_path
+from ._api.guard import Guard
+from ._api.own_app import OwnMiddleware, replaces, serves
+from ._api.routes import ADDED_ROUTES, ROUTES
+from ._common.log import log
+from ._common.response import error_response, json_response
+from ._common.tasks import background
+from ._graph.exits import catch_exits_of_tasks
+from ._project.loader import Project
+from ._resources.backend import Backend
 from ._startup import log_notes, record_project
-from ._sweeper import sweep
-from ._tasks import background
-from ._worker import work
+from ._worker.sweeper import sweep
+from ._worker.worker import work
 from .compat import allow_subgraphs_without_checkpoints, connect_local_clients
 
 FOLDER = "langgraph.hawser"

@@ -26,14 +26,15 @@ from starlette.applications import Starlette
 
 from ..._base.program import find_program
 from ...errors import HawserError
+from ._api.guard import is_loopback
 from ._app import FOLDER, create_app
-from ._backend import GRACE, Backend
-from ._config import LANGGRAPH_FILE, CannotStart, Findings, read_config
-from ._crashes import save_excuse
-from ._guard import is_loopback
-from ._project import Project
-from ._records import log, retried
-from ._reload import Reloader
+from ._common.log import log
+from ._project.config import LANGGRAPH_FILE, CannotStart, Findings, read_config
+from ._project.loader import Project
+from ._project.reload import Reloader
+from ._resources.backend import GRACE, Backend
+from ._storage.records import retried
+from ._worker.crashes import save_excuse
 
 MAX_GRACE = 86400  # seconds
 EXCUSE_TIMEOUT = 3.0  # seconds for saving that the attempts of an exiting process are no crashes

@@ -10,11 +10,12 @@ import os
 import sys
 from typing import Any
 
-from ._config import AEGRA_FILE
-from ._imports import imports_of_other_servers
-from ._project import Project
-from ._records import Records, log
-from ._state import OWN_TIMEOUT
+from ._common.log import log
+from ._project.config import AEGRA_FILE
+from ._project.imports import imports_of_other_servers
+from ._project.loader import Project
+from ._resources.state import OWN_TIMEOUT
+from ._storage.records import Records
 from .compat import handler_of, has_handlers
 
 RESOURCES = {  # the actions that return or change the data of a user

@@ -1,0 +1,236 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Calls the project's ``Auth`` handlers, and applies their filters."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import uuid
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from langgraph_sdk import Auth
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+
+from ...._base.signatures import signature_of
+from ....errors import Invalid
+from .._common.wire import Json, exact, is_equal, listed
+from ..compat import authenticator_of, handler_of, resources_of
+from .user import (
+    ChangedField,
+    User,
+    authenticated_user,
+    permissions_of,
+    stored_copy,
+    user_for_handlers,
+    user_with_stand_ins,
+)
+
+ARGUMENTS = (
+    "request",
+    "scope",
+    "body",
+    "path",
+    "method",
+    "path_params",
+    "query_params",
+    "headers",
+    "authorization",
+)
+IDS = ("thread_id", "run_id", "assistant_id", "cron_id")
+
+
+@dataclass(frozen=True)
+class Filter:
+    """The conditions that a handler puts on the metadata of records."""
+
+    equal: Json = field(default_factory=dict)
+    contained: Json = field(default_factory=dict)
+    also: Filter | None = None
+    """The filter of a second handler."""
+
+    @classmethod
+    def of(cls, result: object) -> Filter:
+        """Parse the result of a handler. An unknown form denies the request."""
+        found = cls()
+        if result is None or result is True:
+            return found
+        if not isinstance(result, Mapping):
+            raise HTTPException(
+                500, "an authorization handler must return None, a bool or a filter"
+            )
+        for key, rule in exact(result, "the filter").items():
+            for operator, value in (
+                rule if isinstance(rule, dict) and rule else {"$eq": rule}
+            ).items():
+                if key.startswith("$") or operator not in ("$eq", "$contains"):
+                    raise HTTPException(
+                        500, f"the authorization filter for {key!r} may use only $eq and $contains"
+                    )
+                (found.equal if operator == "$eq" else found.contained)[key] = value
+        return found
+
+    def allows(self, record: Json) -> bool:
+        """Report whether a record meets all conditions."""
+        if self.also and not self.also.allows(record):
+            return False
+        metadata = record["metadata"]
+        return all(
+            key in metadata and is_equal(metadata[key], value) for key, value in self.equal.items()
+        ) and all(
+            isinstance(metadata.get(key), list)
+            and all(any(is_equal(item, each) for each in metadata[key]) for item in listed(value))
+            for key, value in self.contained.items()
+        )
+
+    def check_write(self, record: Json) -> None:
+        """Refuse to save a record outside the filter, which could appear among the records of another user."""
+        if not self.allows(record):
+            raise HTTPException(
+                403, "the metadata does not match the filter of the authorization handler"
+            )
+
+
+ANY = Filter()
+
+
+@dataclass(frozen=True)
+class Caller:
+    """The user of a request, a run or a cron. ``auth`` and ``user`` are None if no handlers apply."""
+
+    auth: Auth | None
+    user: User | None = field(repr=False)
+    is_server: bool = False
+    """Whether the caller is the project's own code in its lifespan."""
+    record: Json | None = field(default=None, repr=False)
+    """The stored copy from which ``user`` was restored."""
+    headers: Json = field(default_factory=dict, repr=False)
+    """The headers that graphs receive in ``configurable``."""
+
+    @classmethod
+    def of(cls, auth: Auth | None, record: Json) -> Caller:
+        """Return the caller that has created a run, or has last changed a cron."""
+        headers = record.get("request", {}).get("headers", {})
+        if copy := record["user"]:
+            return cls(auth, user_for_handlers(copy), record=copy, headers=headers)
+        return replace(SERVER if record.get("is_by_server") else cls(auth, None), headers=headers)
+
+    @functools.cached_property
+    def stored_user(self) -> Json | None:
+        """The user as records contain it."""
+        return self.record or (stored_copy(self.user) if self.user else None)
+
+    def stored(self) -> Json:
+        """Return the fields of a record from which :meth:`of` restores the caller."""
+        return {"user": self.stored_user, "is_by_server": self.is_server}
+
+    @functools.cached_property
+    def with_stand_ins(self) -> Caller:
+        """This caller for a handler whose filter has no effect. The handler can read the text of a stored user's id objects."""
+        return replace(self, user=user_with_stand_ins(self.record)) if self.record else self
+
+    async def ask(self, permission: str, value: Json) -> object:
+        """Call the handler for "RESOURCE.ACTION", which may change ``value``, and return its result. Raise 403 for a denial."""
+        names: Any = permission.split(".")
+        if not self.auth or not (handler := handler_of(self.auth, *names)):
+            return None
+        if not self.user:
+            raise HTTPException(
+                403,
+                "the cron or run has no user, because it was created before the project had auth; update it",
+            )
+        user: Any = self.user
+        value.update({key: uuid.UUID(value[key]) for key in IDS if isinstance(value.get(key), str)})
+        try:
+            result = await handler(
+                ctx=Auth.types.AuthContext(permissions_of(user), user, *names), value=value
+            )
+        except Auth.exceptions.HTTPException as error:
+            raise HTTPException(error.status_code, error.detail, error.headers) from None
+        except AssertionError as error:
+            raise HTTPException(403, str(error) or None) from None
+        except ChangedField as error:
+            raise HTTPException(500, f"in the handler for {permission}, {error}") from None
+        if result is False:
+            raise HTTPException(403, "the authorization handler has denied the request")
+        return result
+
+    async def authorize(self, permission: str, value: Json) -> Filter:
+        """Do what :meth:`ask` does, and return the handler's filter. The metadata in ``value`` then contains only JSON types."""
+        allowed = Filter.of(await self.ask(permission, value))
+        if self.auth and isinstance(value.get("metadata"), Mapping):
+            value["metadata"] = exact(value["metadata"], "the metadata")
+        return allowed
+
+    async def may_read(self, thread: Json) -> bool:
+        """Report whether a response may contain the state of a thread."""
+        try:
+            return (
+                await self.authorize("threads.read", {"thread_id": thread["thread_id"]})
+            ).allows(thread)
+        except HTTPException as error:
+            if error.status_code >= 500:
+                raise
+            return False
+
+
+SERVER = Caller(None, None, is_server=True)
+
+
+def check_auth(auth: object) -> Auth:
+    """Return the project's ``Auth``, or raise Invalid if the server would not call all of its handlers."""
+    if not isinstance(auth, Auth) or not authenticator_of(auth):
+        raise Invalid(
+            "auth.path must name a langgraph_sdk.Auth that has an @auth.authenticate function"
+        )
+    for name, parameter in signature_of(authenticator_of(auth)).parameters.items():
+        if name not in ARGUMENTS and parameter.default is parameter.empty:
+            raise Invalid(
+                f"the authenticate function has the parameter {name!r}; use only {', '.join(ARGUMENTS)}"
+            )
+    if unknown := resources_of(auth) - {"*", "threads", "assistants", "crons", "store"}:
+        raise Invalid(
+            f"auth has a handler for the unknown resource {min(unknown)!r}; the handlers of threads also guard runs"
+        )
+    return auth
+
+
+async def authenticate(auth: Auth | None, request: Request, body: object) -> Caller:
+    """Identify the user of a request, or raise 401."""
+    if not auth:
+        return Caller(None, None)
+    function, headers = authenticator_of(auth), request.headers
+    values = (
+        request,
+        request.scope,
+        body,
+        request.scope["path"],
+        request.method,
+        request.path_params,
+        dict(request.query_params),
+    )
+    offered = dict(
+        zip(ARGUMENTS, (*values, dict(headers.raw), headers.get("authorization")), strict=True)
+    )
+    arguments = {
+        name: offered[name] for name in signature_of(function).parameters if name in offered
+    }
+    try:
+        result = (
+            function(**arguments)
+            if inspect.iscoroutinefunction(function)
+            else await asyncio.to_thread(function, **arguments)
+        )
+        user = authenticated_user(await result if inspect.isawaitable(result) else result)
+    except Auth.exceptions.HTTPException as error:
+        raise HTTPException(error.status_code, error.detail, error.headers) from None
+    except AssertionError:
+        raise HTTPException(401) from None
+    if not user:
+        raise HTTPException(401)
+    return Caller(auth, user)

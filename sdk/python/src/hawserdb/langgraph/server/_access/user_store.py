@@ -1,0 +1,234 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The store that a graph receives. It passes each operation to the store's handler, as the user of the run."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import copy
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, NamedTuple, NoReturn, TypeVar
+
+from langgraph.store.base import (
+    BaseStore,
+    GetOp,
+    Item,
+    ListNamespacesOp,
+    MatchCondition,
+    Op,
+    PutOp,
+    Result,
+    SearchOp,
+)
+from langgraph_sdk import Auth
+from starlette.exceptions import HTTPException
+
+from .._common.wire import Json, exact, pick
+from ..compat import handler_of, is_general
+from .auth import ANY, Caller, Filter
+
+T = TypeVar("T")
+Namespace = tuple[str, ...]
+NO_FILTER = (
+    "items have no metadata for a filter; add an @auth.on.store handler that checks the namespace"
+)
+BLOCKED = 1.0  # seconds after which the server's event loop counts as blocked
+
+
+def namespace_in(value: Json) -> Namespace:
+    """Return the namespace that a handler has left in its argument."""
+    return tuple(exact({"namespace": value["namespace"] or ()}, "the store's request")["namespace"])
+
+
+class _Scoped(NamedTuple):
+    """An operation with the handler's namespace, which is ``actual``. The graph has named ``given``."""
+
+    op: Op
+    given: Namespace
+    actual: Namespace
+
+    def as_given(self, result: Any) -> Any:
+        """Return a result with the namespaces that the graph uses."""
+        if isinstance(result, list):
+            return [self.as_given(each) for each in result]
+        if isinstance(result, Item):
+            item = copy.copy(result)
+            item.namespace = self.as_given(result.namespace)
+            return item
+        if result is None or self.given == self.actual:
+            return result
+        if _ends_with(self.actual, self.given):  # ``given`` may contain wildcards
+            return result[len(self.actual) - len(self.given) :]
+        return (*self.given, *result[len(self.actual) :])
+
+
+class UserStore(BaseStore):
+    """A view of the server's store for one caller. Create it on the server's event loop."""
+
+    supports_ttl = True
+
+    def __init__(self, store: BaseStore, caller: Caller) -> None:
+        self._store, self._caller, self._loop = store, caller, asyncio.get_running_loop()
+        self.ttl_config = store.ttl_config
+
+    def __getattr__(self, name: str) -> Any:
+        """Provide the settings of the store, such as ``index_config``."""
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self._store, name)
+
+    def batch(self, ops: Iterable[Op]) -> list[Result]:
+        """Authorize and execute operations."""
+        given = list(ops)
+        scoped = run_async(self._loop, lambda: self._authorize_all(given))
+        return [
+            each.as_given(result)
+            for each, result in zip(
+                scoped, self._store.batch(each.op for each in scoped), strict=True
+            )
+        ]
+
+    async def abatch(self, ops: Iterable[Op]) -> list[Result]:
+        """Async version of :meth:`batch`."""
+        scoped = await self._authorize_all(ops)
+        results = await self._store.abatch(each.op for each in scoped)
+        return [each.as_given(result) for each, result in zip(scoped, results, strict=True)]
+
+    async def _authorize_all(self, ops: Iterable[Op]) -> list[_Scoped]:
+        return [await self._authorize(op) for op in ops]
+
+    async def _authorize(self, op: Op) -> _Scoped:
+        if isinstance(op, ListNamespacesOp):
+            return await self._authorize_listing(op)
+        if isinstance(op, SearchOp):
+            actual, fields = await self._ask(
+                "search",
+                op.namespace_prefix,
+                pick(op._asdict(), ("filter", "query", "limit", "offset")),
+            )
+            return _Scoped(
+                op._replace(namespace_prefix=actual, **fields), tuple(op.namespace_prefix), actual
+            )
+        if isinstance(op, PutOp) and op.value is not None:
+            actual, fields = await self._ask(
+                "put",
+                op.namespace,
+                {"key": op.key, "value": copy.copy(op.value), "index": op.index},
+            )
+        else:
+            actual, fields = await self._ask(
+                "get" if isinstance(op, GetOp) else "delete", op.namespace, {"key": op.key}
+            )
+        return _Scoped(op._replace(namespace=actual, **fields), tuple(op.namespace), actual)
+
+    async def _authorize_listing(self, op: ListNamespacesOp) -> _Scoped:
+        paths = {
+            condition.match_type: tuple(condition.path) for condition in op.match_conditions or ()
+        }
+        if len(paths) < len(op.match_conditions or ()):
+            raise ValueError(
+                "with auth, a listing of namespaces may have only one prefix and one suffix"
+            )
+        given = paths.get("prefix", ())
+        options = {
+            "suffix": paths.get("suffix"),
+            **pick(op._asdict(), ("max_depth", "limit", "offset")),
+        }
+        actual, fields = await self._ask("list_namespaces", given, options)
+        if "*" in actual[: max(len(actual) - len(given), 0)]:
+            raise PermissionError(
+                "the prefix that the store's handler has added contains *, which would match other users"
+            )
+        if fields["max_depth"] is not None:
+            fields["max_depth"] += len(actual) - len(given)
+        conditions = (
+            MatchCondition("prefix", actual),
+            MatchCondition("suffix", tuple(fields.pop("suffix") or ())),
+        )
+        return _Scoped(
+            op._replace(match_conditions=tuple(each for each in conditions if each.path), **fields),
+            given,
+            actual,
+        )
+
+    async def _ask(self, action: str, namespace: Namespace, fields: Json) -> tuple[Namespace, Json]:
+        """Return the namespace and the other fields as the handler has left them. Raise PermissionError for a denial."""
+        auth, given = self._caller.auth, tuple(namespace)
+        handler = auth and handler_of(auth, "store", action)
+        is_default = bool(auth and is_general(auth, "store", action))
+        value: Json = {**fields, "namespace": given, **({"metadata": {}} if is_default else {})}
+        try:
+            result = await (self._caller.with_stand_ins if is_default else self._caller).ask(
+                f"store.{action}", value
+            )
+            if not is_default and Filter.of(result) != ANY:
+                raise HTTPException(403, NO_FILTER)
+            return _without_repeated_prefix(namespace_in(value), given), pick(value, fields)
+        except HTTPException as error:
+            if is_default and await _denies_everything(
+                handler
+            ):  # a default for clients, which does not concern graphs
+                return given, fields
+            raise PermissionError(f"the graph may not use store.{action}: {error.detail}") from None
+
+
+def _ends_with(namespace: Namespace, end: Namespace) -> bool:
+    return len(namespace) >= len(end) and namespace[len(namespace) - len(end) :] == end
+
+
+def _without_repeated_prefix(actual: Namespace, given: Namespace) -> Namespace:
+    """Return ``given`` if it already begins with the prefix that the handler has added."""
+    prefix = actual[: len(actual) - len(given)]
+    return given if _ends_with(actual, given) and given[: len(prefix)] == prefix else actual
+
+
+class _WasRead(BaseException):
+    """A handler has read an argument. This is no Exception, so that the handler does not catch it."""
+
+
+class _Unreadable:
+    def _refuse(self, *_: object) -> NoReturn:
+        raise _WasRead
+
+    __getattribute__ = __getitem__ = __setitem__ = __iter__ = __bool__ = _refuse
+
+
+async def _denies_everything(handler: Any) -> bool:
+    """Report whether a handler denies without reading its arguments."""
+    try:
+        return await handler(ctx=_Unreadable(), value=_Unreadable()) is False
+    except (Auth.exceptions.HTTPException, HTTPException, AssertionError):
+        return True
+    except (_WasRead, Exception):
+        return False
+
+
+def run_async(loop: asyncio.AbstractEventLoop, function: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    """Run a coroutine function for sync code, if possible on ``loop``, because a handler's connections belong to that loop.
+
+    An async node that calls sync code blocks the loop. The function then runs on a new loop.
+    """
+    started = concurrent.futures.Future[None]()
+
+    async def run() -> Any:
+        if not started.set_running_or_notify_cancel():
+            return None
+        started.set_result(None)
+        return await function()
+
+    if not _is_running_here(loop):
+        result: concurrent.futures.Future[T] = asyncio.run_coroutine_threadsafe(run(), loop)
+        concurrent.futures.wait([started], BLOCKED)
+        if not started.cancel():
+            return result.result()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        return pool.submit(asyncio.run, function()).result()
+
+
+def _is_running_here(loop: asyncio.AbstractEventLoop) -> bool:
+    try:
+        return asyncio.get_running_loop() is loop
+    except RuntimeError:
+        return False

@@ -1,0 +1,93 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Passes the answers of a run to the tasks that LangGraph cannot address by an id, and notices an answer that no task uses."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from langgraph.checkpoint.base import PendingWrite
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
+
+from ...compat import NULL_TASK
+
+
+class Offer(NamedTuple):
+    """An answer for the tasks of a checkpoint. ``task_id`` is the task that must use the answer, or is empty."""
+
+    checkpoint_id: str
+    answer: object
+    task_id: str = ""
+    has_siblings: bool = False
+
+    def write(self) -> PendingWrite:
+        """Return the pending write that contains the answer. Only a write of the null task also reaches subgraphs."""
+        return (
+            (self.task_id, RESUME, [self.answer])
+            if self.has_siblings
+            else (NULL_TASK, RESUME, self.answer)
+        )
+
+
+def _ids_in(interrupts: object) -> set[str]:
+    return {
+        getattr(each, "id", "")
+        for each in (interrupts if isinstance(interrupts, Sequence) else [interrupts])
+    }
+
+
+@dataclass
+class Delivery:
+    """The answers of one attempt. Only evidence sets ``is_unused``, because some tasks use an answer without saving it."""
+
+    by_id: Mapping[str, object] = field(default_factory=dict)
+    offers: list[Offer] = field(default_factory=list)
+    awaited: set[str] = field(default_factory=set)
+    """The ids of the questions whose tasks must run in this attempt."""
+    is_unused: bool = False
+    _askers: dict[str, str] = field(
+        default_factory=dict
+    )  # the innermost task that has started, by the id of its question
+    _used: list[object] = field(default_factory=list)
+
+    def pending_writes(
+        self, checkpoint_id: str, stored: Sequence[PendingWrite]
+    ) -> list[PendingWrite]:
+        """Return the writes with which a graph starts. A stored answer without an id would answer a later question too."""
+        for task_id, channel, value in stored:
+            if channel == INTERRUPT:
+                self._askers.update(dict.fromkeys(_ids_in(value) & self.awaited, task_id))
+        kept = [write for write in stored if write[:2] != (NULL_TASK, RESUME)]
+        return [
+            *kept,
+            *(offer.write() for offer in self.offers if offer.checkpoint_id == checkpoint_id),
+        ]
+
+    def on_writes(
+        self, task_id: str, writes: Sequence[tuple[str, Any]], next_id: Callable[[int], str | None]
+    ) -> None:
+        """Examine the outcome of a task. ``next_id`` returns the id of its question after a number of answers."""
+        if task_id == NULL_TASK:
+            return
+        answers: list[object] = max(
+            (value for channel, value in writes if channel == RESUME), key=len, default=[]
+        )
+        self._used += answers[-1:]
+        if any(channel == ERROR for channel, _ in writes):
+            return
+        expected = [offer.answer for offer in self.offers if offer.task_id == task_id]
+        expected += [
+            self.by_id[question]
+            for question in self.awaited
+            if self._askers.get(question) == task_id
+        ]
+        still_open = {next_id(len(answers))}.union(
+            *(_ids_in(value) for channel, value in writes if channel == INTERRUPT)
+        )
+        if any(answer not in self._used for answer in expected) or not still_open.isdisjoint(
+            self.by_id
+        ):
+            self.is_unused = True

@@ -1,0 +1,136 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Observes the steps of a running graph through private parts of LangGraph's loop.
+
+A checkpointer cannot do that: its calls arrive late, lack untracked values, and are omitted with ``durability="exit"``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import weakref
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+from langgraph.channels import UntrackedValue
+from langgraph.channels.delta import DeltaChannel
+from langgraph.checkpoint.base import copy_checkpoint
+from langgraph.pregel import Pregel
+from pydantic import BaseModel
+
+from .._common.wire import Json
+from ..compat import PUT_CHECKPOINT, SNAPSHOTS, LoopHook
+
+Writes = Sequence[tuple[str, Any]]
+
+
+class Steps:
+    """The steps of a graph that is about to start."""
+
+    def __init__(self, loop: Any) -> None:
+        self._ref = weakref.ref(loop)
+        self.untracked = {
+            name for name, spec in loop.specs.items() if isinstance(spec, UntrackedValue)
+        }
+        """The names of the channels that no checkpoint contains."""
+
+    @property
+    def _loop(self) -> Any:
+        return self._ref()
+
+    @property
+    def saves_only_at_exit(self) -> bool:
+        """Whether the graph saves only its last checkpoint."""
+        return bool(self._loop.durability == "exit")
+
+    @property
+    def outputs(self) -> set[str]:
+        """The names of the channels that the graph returns."""
+        keys = self._loop.output_keys
+        return {keys} if isinstance(keys, str) else set(keys)
+
+    def values(self, names: Sequence[str] | set[str]) -> Json:
+        """Return the present values of channels, as far as they have one."""
+        channels = self._loop.channels
+        return {
+            name: channels[name].get()
+            for name in names
+            if name in channels and channels[name].is_available()
+        }
+
+    def set_values(self, values: Json) -> None:
+        """Set the values of untracked channels."""
+        for name in self.untracked.intersection(values):
+            self._loop.channels[name].update([values[name]])
+
+    def models(self) -> dict[type[BaseModel], Sequence[str]]:
+        """Return the Pydantic classes that validate the input of nodes, with the channels that each one reads."""
+        return dict(_models(self._loop.nodes))
+
+    def on_writes(self, change: Callable[[str, Writes], Writes]) -> None:
+        """Pass the id and the writes of each ended task to a function, and continue with the writes that it returns."""
+        LoopHook(
+            self._loop,
+            "put_writes",
+            lambda proceed, task_id, writes: proceed(task_id, change(task_id, writes)),
+        )
+
+    def on_checkpoint(
+        self, around: Callable[[Json], contextlib.AbstractContextManager[None]]
+    ) -> None:
+        """Create each checkpoint within a context. The argument is the metadata object that the checkpointer will receive."""
+
+        def put(proceed: Callable[[Json], None], metadata: Json) -> None:
+            if (
+                metadata is self._loop.checkpoint_metadata
+            ):  # the graph exits, and saves the checkpoint of its last step
+                return proceed(metadata)
+            with around(metadata):
+                return proceed(metadata)
+
+        LoopHook(self._loop, PUT_CHECKPOINT, put)
+
+    def on_continue(self, checkpoint_id: str, around: Callable[[Callable[[], bool]], bool]) -> None:
+        """Wrap the planning of the step that follows a stored checkpoint. A graph with new input has no such step.
+
+        The argument of ``around`` plans the step, and reports whether nodes will run.
+        """
+        awaited = {checkpoint_id}
+
+        def tick(proceed: Callable[[], bool]) -> bool:
+            is_awaited = self._loop.checkpoint["id"] in awaited
+            awaited.clear()
+            return around(proceed) if is_awaited else proceed()
+
+        LoopHook(self._loop, "tick", tick)
+
+    def later_save(self) -> Callable[[], None]:
+        """Return a function that saves the present checkpoint. Call it before the graph creates its next checkpoint."""
+        channels = {name: channel.copy() for name, channel in self._loop.channels.items()}
+        earlier = copy_checkpoint(self._loop.checkpoint), channels, self._loop.updated_channels
+
+        def save() -> None:
+            loop = self._loop
+            present = loop.checkpoint, loop.channels, loop.updated_channels
+            loop.checkpoint, loop.channels, loop.updated_channels = earlier
+            deltas = [name for name, spec in loop.specs.items() if isinstance(spec, DeltaChannel)]
+            getattr(loop, SNAPSHOTS).update(deltas)  # the writes of the earlier steps are not saved
+            try:
+                getattr(loop, PUT_CHECKPOINT)(loop.checkpoint_metadata)
+            finally:
+                getattr(loop, SNAPSHOTS).update(
+                    deltas
+                )  # the last checkpoint would otherwise rely on writes before this one
+                loop.checkpoint, loop.channels, loop.updated_channels = present
+
+        return save
+
+
+def _models(nodes: Mapping[str, Any]) -> Iterator[tuple[type[BaseModel], Sequence[str]]]:
+    for node in nodes.values():
+        for schema in getattr(node.mapper, "args", ()):
+            if isinstance(schema, type) and issubclass(schema, BaseModel):
+                yield schema, node.channels
+        if isinstance(node.bound, Pregel):  # a subgraph that is a node reads its parent's values
+            yield from _models(node.bound.nodes)

@@ -1,0 +1,225 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The server's checkpointer and store. This is the only module of the server that uses private parts of the adapter."""
+
+from __future__ import annotations
+
+import contextvars
+import datetime
+import itertools
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import Checkpoint, CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.serde.types import RESUME
+
+from ....agent import Owned
+from ..._interrupts import ASKS, SERVED
+from ..._request import RESUMED_ID, Request, is_storable, without_unstored
+from ..._request import is_by_id as is_by_id
+from ..._scope import scope_of
+from ...compat import NULL_TASK, Loop, starting_run
+from ...saver import HawserSaver
+from ...store import HawserStore
+from .._access.local import check_run
+from .._common.wire import Json
+from ..compat import drain_only_root, next_interrupt_id
+from .delivery import Delivery
+from .last_valid import keep_last_valid
+from .loop import Steps, Writes
+from .untracked import Untracked
+
+# With this in ``configurable``, the input None continues the stored request: it passes no breakpoint, and reuses no answer.
+CONTINUE = {RESUMED_ID: None}
+
+
+class ServedRun(NamedTuple):
+    """The settings that the saver applies to the graphs of one attempt, because LangGraph has no arguments for them."""
+
+    thread_id: str
+    is_stopping: Callable[[], bool]
+    delivery: Delivery
+    untracked: Untracked
+    stops_again: bool
+    """Whether the root graph goes back to a breakpoint, and must not pass it."""
+
+
+class SavedAnswers(NamedTuple):
+    """The answers that a task has received. ``namespace`` is that of the task's graph."""
+
+    namespace: str
+    task_id: str
+    answers: Sequence[object]
+
+
+served_run = contextvars.ContextVar[ServedRun | None]("served_run", default=None)
+
+
+def _served(config: RunnableConfig) -> ServedRun | None:
+    """Return the current attempt, unless a config belongs to another root graph that a node calls."""
+    run, where = served_run.get(), config["configurable"]
+    return (
+        run
+        if run and (where.get("checkpoint_ns") or run.thread_id == where.get("thread_id"))
+        else None
+    )
+
+
+def _follow(run: ServedRun, loop: Loop) -> Steps:
+    """Pass the steps of a starting graph to the observers of its run."""
+    steps, ref = Steps(loop.ref()), loop.ref
+
+    def examine(task_id: str, writes: Writes) -> Writes:
+        run.delivery.on_writes(
+            task_id, writes, lambda answers: next_interrupt_id(ref(), task_id, answers)
+        )
+        return writes
+
+    if run.delivery.by_id:
+        steps.on_writes(examine)
+    run.untracked.follow(steps)
+    keep_last_valid(steps)
+    return steps
+
+
+class ServerSaver(HawserSaver):
+    """A saver whose crashed runs and open questions only the server continues."""
+
+    _is_served = True
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        """Return a checkpoint. If a graph starts with this call, prepare its drain, its answers and its untracked values."""
+        saved, run = super().get_tuple(config), _served(config)
+        if not run or not (loop := starting_run()):
+            return saved
+        scope, steps = scope_of(loop.config), _follow(run, loop)
+        if not config["configurable"].get("checkpoint_ns"):
+            drain_only_root(
+                loop.ref(), lambda: run.is_stopping() and not run.untracked.would_lose(steps)
+            )
+            if run.stops_again and saved and scope:
+                scope.progress.stops_after = (
+                    saved.metadata["step"] + 1
+                )  # labels the fork, so that a takeover stops too
+                loop.continue_unapproved(saved.checkpoint, last_step=None, stops=True)
+        saved = saved and run.untracked.restore(steps, saved)
+        if not saved or (
+            scope and scope.run.has_new_answer
+        ):  # the console has answered before the thread was adopted
+            return saved
+        return saved._replace(
+            pending_writes=run.delivery.pending_writes(
+                saved.checkpoint["id"], saved.pending_writes or ()
+            )
+        )
+
+    def _put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        *args: Any,
+        **options: Any,
+    ) -> Any:
+        if run := _served(config):
+            checkpoint = run.untracked.marked(checkpoint, metadata)
+        return super()._put(without_unstored(config), checkpoint, metadata, *args, **options)
+
+    def has_answer_without_id(self, thread_id: str) -> bool:
+        """Report whether a thread's newest checkpoint has stored an answer that names no interrupt."""
+        record = self._logs[self.agent(thread_id).name].read(None)
+        return any(
+            (write.task, write.channel) == (NULL_TASK, RESUME)
+            for write in (record.writes if record else ())
+        )
+
+    def answers_since(self, thread_id: str, checkpoint_id: str) -> Sequence[SavedAnswers]:
+        """Return the answers that tasks have saved at a checkpoint, and at the later checkpoints of all graphs of a thread."""
+        since = itertools.takewhile(
+            lambda saved: saved.config["configurable"]["checkpoint_id"] >= checkpoint_id,
+            self.list({"configurable": {"thread_id": thread_id}}),
+        )
+        return [
+            SavedAnswers(saved.config["configurable"].get("checkpoint_ns", ""), task_id, value)
+            for saved in since
+            for task_id, channel, value in saved.pending_writes or ()
+            if task_id != NULL_TASK and channel == RESUME
+        ]
+
+    def last_change(self, thread_id: str) -> datetime.datetime:
+        """Return the time of the newest save of a thread or its subgraphs, for :meth:`roll_back`."""
+        times = (
+            info.version.created_at
+            for info in self.hawser.agents(self.agent(thread_id).name)
+            if info.version
+        )
+        return max(times, default=datetime.datetime.min.replace(tzinfo=datetime.timezone.utc))
+
+    def adopt(self, own: Owned) -> None:
+        """Reserve the open question of another saver's thread for the server."""
+        if (version := own.show().version) and ASKS in version.labels:
+            own._save_encoded(
+                own.load(as_=bytes), version.content_type, labels={**version.labels, SERVED: "true"}
+            )
+
+    def without_secrets(self, config: Json) -> Json:
+        """Return a run's config without the entries that checkpoints omit."""
+        return config | {
+            section: {
+                key: value
+                for key, value in config.get(section, {}).items()
+                if is_storable(self.serde, key, value)
+            }
+            for section in ("configurable", "metadata")
+        }
+
+    def position(self, thread_id: str) -> tuple[str, str]:
+        """Return the id of the run whose input the thread has last stored, and the newest checkpoint id, including subgraphs."""
+        name = self.agent(thread_id).name
+        record = self._logs[name].read(None)
+        config = Request.load(self.serde, record).config if record and record.request else {}
+        ids = (
+            agent.version.labels.get("checkpoint", "")
+            for agent in self.hawser.agents(name)
+            if agent.version
+        )
+        return config.get("configurable", {}).get("run_id", ""), max(ids, default="")
+
+    def newest(self, thread_id: str) -> str:
+        """Return the id of the newest checkpoint that this process has read or saved, without a request."""
+        return self._logs[self.agent(thread_id).name].newest
+
+    def roll_back(self, own: Owned, moment: datetime.datetime) -> None:
+        """Restore a thread and its subgraphs to their versions at a time of the cluster's clock."""
+        for info in reversed(list(self.hawser.agents(own.name))):
+            if not info.version or info.version.created_at <= moment:
+                continue
+            agent = own if info.name == own.name else self.hawser.agent(info.name)
+            agent.load(as_=bytes)
+            own.check()
+            if before := next(
+                (each for each in agent.versions() if each.created_at <= moment), None
+            ):
+                agent.rollback(before.number)
+            elif not self._logs[
+                info.name
+            ].is_truncated():  # otherwise retention has removed the earlier state
+                agent.delete()
+
+
+class ServerStore(HawserStore):
+    """A store that rejects the writes of a run that this process has lost."""
+
+    def _check_write(self) -> None:
+        check_run.get()()
+
+    def _new_clock(self) -> Callable[[], float]:
+        return cluster_clock(self.hawser)
+
+
+def cluster_clock(hawser: Any) -> Callable[[], float]:
+    """Return a function that estimates the cluster's time in seconds since 1970. Each claim corrects the estimate."""
+    clock: Callable[[], float] = hawser._clock
+    return clock

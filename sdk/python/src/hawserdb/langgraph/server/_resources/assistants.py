@@ -1,0 +1,275 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Assistants, which are versioned settings for a graph. Each graph also has a default assistant, which is not stored."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from pydantic import TypeAdapter
+from starlette.exceptions import HTTPException
+from starlette.responses import Response
+
+from .._access.auth import Caller, Filter
+from .._common.response import json_response
+from .._common.wire import (
+    IF_EXISTS,
+    PAGE,
+    SORTED,
+    Fields,
+    Json,
+    checked,
+    exact,
+    id_of,
+    new_id,
+    pick,
+    selection,
+    unsupported,
+)
+from .._storage import records as _records
+from .._storage.records import retried
+from .backend import Backend, Call, config_for
+
+POSITIVE = range(1, 2**31)
+CONFIG: Fields = {"configurable": dict, "metadata": dict, "tags": [str], "run_name": str}
+CONFIG = {**CONFIG, "recursion_limit": POSITIVE, "max_concurrency": POSITIVE}
+UPDATE: Fields = {
+    "graph_id": str,
+    "name": str,
+    "description": str,
+    "config": dict,
+    "context": dict,
+    "metadata": dict,
+}
+CREATE: Fields = {**UPDATE, "assistant_id": str, "if_exists": IF_EXISTS}
+COUNT: Fields = {"metadata": dict, "graph_id": str, "name": str}
+SEARCH: Fields = {
+    **COUNT,
+    **SORTED,
+    "sort_by": {"assistant_id", "graph_id", "name", "created_at", "updated_at"},
+}
+VERSIONS: Fields = {**PAGE, "metadata": dict}
+SHOWN = ("assistant_id", *UPDATE, "version", "created_at", "updated_at")
+MAX_VERSIONS = 1000
+
+
+def _id(backend: Backend, name: str) -> str:
+    if default := backend.project.default_assistant(name):
+        return str(default["assistant_id"])
+    try:
+        return id_of(name, "assistant_id")
+    except HTTPException:
+        raise HTTPException(
+            404,
+            f"assistant {name!r} not found; pass an assistant's id, or a graph of langgraph.json",
+        ) from None
+
+
+async def _load(backend: Backend, caller: Caller, name: str) -> Json:
+    key = _id(backend, name)
+    allowed = await caller.authorize("assistants.read", {"assistant_id": key, "metadata": {}})
+    if (default := backend.project.default_assistant(key)) and allowed.allows(default):
+        return default
+    return (await backend.records.get("assistants", key, allowed))[1]
+
+
+async def for_run(backend: Backend, caller: Caller, options: Json) -> Json:
+    """Return the assistant of a run or a cron. The default assistants need no permission of their own."""
+    if "assistant_id" not in options:
+        raise HTTPException(422, "assistant_id is required")
+    return backend.project.default_assistant(options["assistant_id"]) or await _load(
+        backend, caller, options["assistant_id"]
+    )
+
+
+async def _in_path(call: Call) -> Json:
+    return await _load(call.backend, call.caller, call.request.path_params["assistant_id"])
+
+
+async def _authorize_change(call: Call, value: Json) -> tuple[str, Filter]:
+    key = value["assistant_id"] = _id(call.backend, call.request.path_params["assistant_id"])
+    allowed = await call.authorize(value)
+    if call.backend.project.default_assistant(key):
+        raise HTTPException(
+            409, "the default assistant of a graph cannot be changed; create another assistant"
+        )
+    return key, allowed
+
+
+def _with_version(call: Call, assistant: Json, value: Json, allowed: Filter) -> Json:
+    """Return an assistant with a new version, which has the settings in ``value``."""
+    history = assistant["versions"]
+    if len(history) >= MAX_VERSIONS:
+        raise HTTPException(
+            409, f"the assistant has {MAX_VERSIONS} versions; create another assistant"
+        )
+    changed = {
+        **assistant,
+        **exact(pick(value, UPDATE), "the assistant"),
+        "version": len(history) + 1,
+    }
+    changed["metadata"] = {**assistant["metadata"], **changed["metadata"]}
+    changed["config"] = checked(changed["config"], CONFIG, within="config")
+    if changed["graph_id"] not in call.backend.project.graphs:
+        raise HTTPException(404, f"graph {changed['graph_id']!r} is not in langgraph.json")
+    allowed.check_write(changed)
+    version = {
+        **pick(changed, ("assistant_id", "version", *UPDATE)),
+        "created_at": call.records.timestamp(),
+    }
+    return {**changed, "versions": [*history, version]}
+
+
+async def create(call: Call) -> Json:
+    """Create an assistant."""
+    key = id_of(call.options.get("assistant_id") or new_id(), "assistant_id")
+    value = {
+        "name": "Untitled",
+        "description": None,
+        "config": {},
+        "context": {},
+        "metadata": {},
+        **call.options,
+        "assistant_id": key,
+    }
+    allowed = await call.authorize(value)
+
+    async def change() -> Json:
+        agent, existing = await call.records.find("assistants", key)
+        if existing or call.backend.project.default_assistant(key):
+            if call.options.get("if_exists") != "do_nothing":
+                raise HTTPException(409, f"assistant {key} already exists")
+            return await _load(call.backend, call.caller, key)
+        empty = {
+            "assistant_id": key,
+            "created_at": call.records.timestamp(),
+            "metadata": {},
+            "versions": [],
+        }
+        await call.records.save(agent, assistant := _with_version(call, empty, value, allowed))
+        return assistant
+
+    return pick(await retried(change), SHOWN)
+
+
+async def read(call: Call) -> Json:
+    """Return an assistant."""
+    return pick(await _in_path(call), SHOWN)
+
+
+async def update(call: Call) -> Json:
+    """Add a version to an assistant, or select the existing version in the option ``version``."""
+    value = {"metadata": {}, **call.options}
+    key, allowed = await _authorize_change(call, value)
+
+    async def change() -> Json:
+        agent, assistant = await call.records.get("assistants", key, allowed)
+        if not (number := call.options.get("version")):
+            assistant = _with_version(call, assistant, value, allowed)
+        elif number > len(assistant["versions"]):
+            raise HTTPException(404, f"version {number} of assistant {key} not found")
+        else:
+            assistant |= pick(assistant["versions"][number - 1], ("version", *UPDATE))
+            allowed.check_write(assistant)
+        await call.records.save(agent, assistant)
+        return assistant
+
+    return pick(await retried(change), SHOWN)
+
+
+async def delete(call: Call) -> None:
+    """Delete an assistant."""
+    if call.options.get("delete_threads"):
+        raise unsupported("delete_threads")
+    key, allowed = await _authorize_change(call, {})
+    await (await call.records.get("assistants", key, allowed))[0].delete()
+
+
+async def versions(call: Call) -> list[Json]:
+    """Return a page of an assistant's versions, newest first."""
+    assistant, wanted = await _in_path(call), call.options.get("metadata", {})
+    found = (
+        each
+        for each in reversed(assistant.get("versions", [assistant]))
+        if _records.contains(each["metadata"], wanted)
+    )
+    return await _records.page(found, call.options)
+
+
+async def _scan(call: Call) -> Iterator[Json]:
+    options = {"metadata": {}, **call.options}
+    allowed = await call.authorize(options)
+    defaults = (
+        each
+        for each in call.backend.project.assistants.values()
+        if _records.matches(each, allowed, options)
+    )
+    found = itertools.chain(await call.records.scan("assistants", allowed, options), defaults)
+    return (
+        each for each in found if call.options.get("name", "").casefold() in each["name"].casefold()
+    )
+
+
+async def search(call: Call) -> Response:
+    """Return a page of assistants, with the offset of the next page in a header."""
+    names, limit = selection(call.options, SHOWN), call.options.get("limit", 10)
+    found = await _records.page(await _scan(call), {**call.options, "limit": limit + 1})
+    headers = (
+        {"X-Pagination-Next": str(call.options.get("offset", 0) + limit)}
+        if len(found) > limit
+        else {}
+    )
+    return json_response([pick(each, names) for each in found[:limit]], headers)
+
+
+async def count(call: Call) -> int:
+    """Count assistants."""
+    return await _records.count(await _scan(call))
+
+
+def _graph(call: Call, assistant: Json) -> contextlib.AbstractAsyncContextManager[Any]:
+    config = config_for(
+        assistant["config"], call.caller, pick(assistant, ("graph_id", "assistant_id"))
+    )
+    return call.backend.graph(config, call.caller, "assistants.read")
+
+
+def _schemas(assistant: Json, graph: Any) -> Json:
+    def schema(build: Callable[[], object]) -> object:
+        try:
+            return build()
+        except Exception:  # the protocol has null for a type without a JSON schema
+            return None
+
+    found = {
+        "input_schema": schema(graph.get_input_jsonschema),
+        "output_schema": schema(graph.get_output_jsonschema),
+        "state_schema": schema(lambda: TypeAdapter(graph.builder.state_schema).json_schema()),
+        "context_schema": schema(graph.get_context_jsonschema),
+    }
+    return {"graph_id": assistant["graph_id"], **found, "config_schema": found["context_schema"]}
+
+
+async def drawing(call: Call) -> object:
+    """Return the nodes and edges of an assistant's graph."""
+    async with _graph(call, await _in_path(call)) as graph:
+        return (await graph.aget_graph(xray=call.options.get("xray", False))).to_json()
+
+
+async def schemas(call: Call) -> Json:
+    """Return the JSON schemas of an assistant's graph."""
+    async with _graph(call, assistant := await _in_path(call)) as graph:
+        return _schemas(assistant, graph)
+
+
+async def subgraphs(call: Call) -> Json:
+    """Return the JSON schemas of the subgraphs of an assistant's graph."""
+    async with _graph(call, assistant := await _in_path(call)) as graph:
+        found = graph.aget_subgraphs(
+            namespace=call.request.path_params.get("namespace"), **call.options
+        )
+        return {name: _schemas(assistant, subgraph) async for name, subgraph in found}

@@ -1,0 +1,334 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Reads and updates the checkpoints of a thread."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+from collections.abc import AsyncIterator, Sequence
+from typing import Any, cast
+
+from langgraph.types import StateSnapshot
+from starlette.exceptions import HTTPException
+
+from ....aio import AsyncOwned
+from ....errors import HawserError
+from .._access.auth import Caller, Filter
+from .._common.wire import PAGE, Fields, Json, checked, pick, selected
+from .._project.factory import Factory
+from .._storage.records import retried
+from ..compat import without_validation
+from .backend import Backend, Call, config_for
+
+CHECKPOINT: Fields = {
+    "thread_id": str,
+    "checkpoint_ns": str,
+    "checkpoint_id": str,
+    "checkpoint_map": dict,
+}
+READ: Fields = {"subgraphs": bool, "select": [str], "checkpoint": dict}
+UPDATE: Fields = {"values": object, "as_node": str, "checkpoint": dict, "checkpoint_id": str}
+HISTORY: Fields = {
+    "limit": PAGE["limit"],
+    "before": (str, dict),
+    "metadata": dict,
+    "checkpoint": dict,
+    "select": [str],
+}
+OWN_TIMEOUT = 30.0  # seconds
+MAX_GRAPHS = 20  # graphs that one listing builds at a time
+BREAKPOINT = "breakpoint"  # replaces the id of an interrupt among the answers of a run
+
+
+def checkpoint_in(options: Json) -> Json:
+    """Return the keys of ``configurable`` that select a checkpoint. They never select another thread."""
+    given = {
+        **checked(options.get("checkpoint", {}), CHECKPOINT, within="checkpoint"),
+        **pick(options, ["checkpoint_id"]),
+    }
+    return {key: value for key, value in given.items() if value and key != "thread_id"}
+
+
+def _config(backend: Backend, thread: Json, caller: Caller, checkpoint: Json) -> Json | None:
+    """Return the config of a thread, or None if the thread has no graph yet."""
+    graph_id = thread.get("graph_id") or str(thread["metadata"].get("graph_id"))
+    if "graph_id" not in thread and graph_id not in backend.project.graphs:
+        return None
+    ids = {
+        "checkpoint_ns": "",
+        **checkpoint,
+        "thread_id": thread["thread_id"],
+        "graph_id": graph_id,
+    }
+    ids |= pick(thread, ["assistant_id"])
+    return config_for(thread["config"], caller, ids)
+
+
+class Reader:
+    """Reads the states of one thread, also those that the graph's state class or its reducers reject."""
+
+    def __init__(self, graph: Any, config: Json) -> None:
+        self.graph, self._config = graph, config
+        self.thread_id: str = config["configurable"]["thread_id"]
+
+    def config_at(self, checkpoint: Any) -> Json:
+        """Return the thread's config with the checkpoint that another config names."""
+        named = (
+            pick(checkpoint["configurable"], ("checkpoint_ns", "checkpoint_id"))
+            if checkpoint
+            else {}
+        )
+        return {**self._config, "configurable": {**self._config["configurable"], **named}}
+
+    async def state(self, checkpoint: Any = None, *, subgraphs: bool = False) -> StateSnapshot:
+        """Return a state. Omit its pending writes if a reducer rejects them, as after a run with a malformed message."""
+        config = self.config_at(checkpoint)
+        if state := await try_state(self.graph, config, subgraphs=subgraphs):
+            return state
+        lenient = without_validation(self.graph)
+        if state := await try_state(lenient, config, subgraphs=subgraphs):
+            return state
+        saved = await self.graph.checkpointer.aget_tuple(config)
+        config = self.config_at(saved.config) if saved else config
+        return cast("StateSnapshot", await lenient.aget_state(config, subgraphs=subgraphs))
+
+
+async def try_state(graph: Any, config: Json, *, subgraphs: bool = False) -> StateSnapshot | None:
+    """Return a state, or None if the project's code rejects it."""
+    try:
+        return cast("StateSnapshot", await graph.aget_state(config, subgraphs=subgraphs))
+    except HawserError:
+        raise
+    except Exception:  # validators and reducers raise errors of any type
+        return None
+
+
+@contextlib.asynccontextmanager
+async def reading(backend: Backend, thread: Json, caller: Caller) -> AsyncIterator[Reader]:
+    """Yield a reader for a thread that has a graph."""
+    config = cast("Json", _config(backend, thread, caller, {}))
+    async with backend.graph(config, caller, "threads.read") as graph:
+        yield Reader(graph, config)
+
+
+async def snapshot(
+    backend: Backend,
+    thread: Json,
+    caller: Caller,
+    checkpoint: Json | None = None,
+    *,
+    subgraphs: bool = False,
+) -> StateSnapshot:
+    """Return the state of a thread, by default its newest state."""
+    state = StateSnapshot(
+        {}, (), {"configurable": {"thread_id": thread["thread_id"]}}, None, None, None, (), ()
+    )
+    if config := _config(backend, thread, caller, checkpoint or {}):
+        async with backend.graph(config, caller, "threads.read") as graph:
+            state = await Reader(graph, config).state(subgraphs=subgraphs)
+    if checkpoint and "checkpoint_id" in checkpoint and not state.created_at:
+        raise HTTPException(404, f"checkpoint {checkpoint['checkpoint_id']!r} not found")
+    return state
+
+
+async def snapshots(
+    backend: Backend, threads: Sequence[Json], caller: Caller
+) -> dict[str, StateSnapshot | Exception]:
+    """Return the newest states of threads by their ids, or the errors of their graphs. Similar threads share one graph."""
+    found: dict[str, StateSnapshot | Exception] = {}
+    groups: dict[object, list[Json]] = {}
+    limit = asyncio.Semaphore(MAX_GRAPHS)
+
+    async def read_group(group: list[Json]) -> None:
+        try:
+            async with limit:
+                await _read_with_one_graph(backend, group, caller, found)
+        except HawserError as error:
+            found.update({thread["thread_id"]: error for thread in group})
+        except Exception as error:  # the project's code can fail for a single thread
+            if unread := [thread for thread in group if thread["thread_id"] not in found]:
+                found[unread[0]["thread_id"]] = error
+                await asyncio.gather(*(read_group([thread]) for thread in unread[1:]))
+
+    for thread in threads:
+        groups.setdefault(await _graph_key(backend, thread), []).append(thread)
+    await asyncio.gather(*map(read_group, groups.values()))
+    return found
+
+
+async def _read_with_one_graph(
+    backend: Backend, group: list[Json], caller: Caller, found: dict[str, Any]
+) -> None:
+    if len(group) == 1:
+        found[group[0]["thread_id"]] = await snapshot(backend, group[0], caller)
+        return
+    async with reading(backend, group[0], caller) as first:
+        for thread in group:
+            found[thread["thread_id"]] = await Reader(
+                first.graph, cast("Json", _config(backend, thread, caller, {}))
+            ).state()
+
+
+async def _graph_key(backend: Backend, thread: Json) -> object:
+    """Return a value that is equal for the threads that one graph can read.
+
+    A factory with a config can build another graph for each thread. The state of a thread without tasks consists only of its
+    channels, so such threads share a graph if they have the same config and have written the same channels.
+    A factory without that parameter can still choose its graph by the assistant or the config, through ``get_config()``.
+    """
+    graph = backend.project.graphs.get(name := thread.get("graph_id", ""))
+    if graph is not None and not isinstance(graph, Factory):
+        return name
+    settings = name, thread.get("assistant_id"), json.dumps(thread.get("config"), sort_keys=True)
+    if graph is not None and not graph.takes_config:
+        return settings
+    if graph is None or thread["status"] != "idle":
+        return (thread["thread_id"],)
+    saved = await backend.saver.aget_tuple({"configurable": {"thread_id": thread["thread_id"]}})
+    channels = frozenset(saved.checkpoint["channel_versions"] if saved else ())
+    return settings, channels
+
+
+def checkpoint_id_of(state: StateSnapshot) -> str:
+    """Return the id of a state's checkpoint, or an empty string."""
+    return str(state.config["configurable"].get("checkpoint_id", ""))
+
+
+def questions(state: StateSnapshot) -> list[Any]:
+    """Return the interrupts that wait for an answer. The state at a checkpoint id also lists those of finished tasks."""
+    return [each for task in state.tasks if task.result is None for each in task.interrupts]
+
+
+def status_of(state: StateSnapshot) -> str:
+    """Return the status of a thread that has no open run."""
+    return "interrupted" if state.next or questions(state) else "idle"
+
+
+def checkpoint_of(config: Any) -> Json | None:
+    """Return the checkpoint that a config names, as clients see it."""
+    return (
+        {"checkpoint_ns": "", "checkpoint_id": None, **pick(config["configurable"], CHECKPOINT)}
+        if config
+        else None
+    )
+
+
+def view(state: StateSnapshot) -> Json:
+    """Return a state as clients see it."""
+    tasks = [
+        {
+            **pick(task._asdict(), ("id", "name", "path", "interrupts", "result")),
+            "error": str(task.error) if task.error else None,
+            "checkpoint": checkpoint_of(task.state) if isinstance(task.state, dict) else None,
+            "state": view(task.state) if isinstance(task.state, StateSnapshot) else None,
+        }
+        for task in state.tasks
+    ]
+    return {
+        **pick(state._asdict(), ("values", "next", "created_at", "interrupts")),
+        "tasks": tasks,
+        "metadata": state.metadata or {},
+        "checkpoint": checkpoint_of(state.config),
+        "parent_checkpoint": checkpoint_of(state.parent_config),
+    }
+
+
+async def read(call: Call) -> Json:
+    """Return one state of a thread."""
+    thread, _ = await call.thread()
+    checkpoint = checkpoint_in({**call.options, **call.request.path_params})
+    state = await snapshot(
+        call.backend,
+        thread,
+        call.caller,
+        checkpoint,
+        subgraphs=call.options.get("subgraphs", False),
+    )
+    return selected(view(state), call.options)
+
+
+async def history(call: Call) -> list[Json]:
+    """Return the states of a thread, newest first."""
+    thread, _ = await call.thread()
+    options = call.options
+    if before := options.get("before"):
+        given = (
+            {"checkpoint_id": before}
+            if isinstance(before, str)
+            else before.get("configurable", before)
+        )
+        before = {
+            "configurable": checked(given, CHECKPOINT, required=["checkpoint_id"], within="before")
+        }
+    if not (config := _config(call.backend, thread, call.caller, checkpoint_in(options))):
+        return []
+    async with call.backend.graph(config, call.caller, "threads.read") as graph:
+        query = {
+            "filter": options.get("metadata"),
+            "before": before,
+            "limit": options.get("limit", 10),
+        }
+        states = without_validation(graph).aget_state_history(config, **query)
+        return [selected(view(state), options) async for state in states]
+
+
+@contextlib.asynccontextmanager
+async def own_idle(backend: Backend, thread_id: str, allowed: Filter) -> AsyncIterator[AsyncOwned]:
+    """Keep workers away from the checkpoints of a thread during a block. Raise 409 if the thread has an open run."""
+
+    async def check() -> None:
+        if (await backend.records.get("threads", thread_id, allowed))[1]["open"]:
+            raise HTTPException(
+                409, f"thread {thread_id} has an unfinished run; wait for that run, or cancel it"
+            )
+
+    await check()
+    async with backend.saver.own(thread_id, ttl=backend.ttl, timeout=OWN_TIMEOUT) as own:
+        await check()
+        yield own
+
+
+async def update(call: Call) -> Json:
+    """Save a checkpoint with changed values."""
+    thread, allowed = await call.thread()
+    backend, options, caller = call.backend, call.options, call.caller
+    if not (config := _config(backend, thread, caller, checkpoint_in(options))):
+        raise HTTPException(
+            409,
+            "the thread has no graph yet; start a run, or set graph_id in the thread's metadata",
+        )
+
+    async def set_status() -> None:
+        agent, current = await call.records.get("threads", thread["thread_id"])
+        if not current["open"]:
+            status = status_of(await snapshot(backend, current, caller))
+            await call.records.save(
+                agent, {**current, "status": status, "state_updated_at": call.records.timestamp()}
+            )
+
+    async with (
+        own_idle(backend, thread["thread_id"], allowed) as own,
+        backend.graph(config, caller, "threads.update") as graph,
+    ):
+        before = await asyncio.to_thread(backend.saver.last_change, thread["thread_id"])
+        try:
+            updated = await graph.aupdate_state(
+                config, options.get("values"), options.get("as_node")
+            )
+            await graph.aget_state(
+                Reader(graph, config).config_at(updated)
+            )  # validates the input of the next nodes
+        except HawserError:
+            raise
+        except Exception as error:  # reducers raise errors of any type
+            await asyncio.to_thread(backend.saver.roll_back, own.sync, before)
+            reason = (
+                error if await caller.may_read(thread) else type(error).__name__
+            )  # the message can quote the state
+            raise HTTPException(422, f"the graph rejects the update: {reason}") from None
+        await retried(set_status)
+    saved = checkpoint_of(updated)
+    return {"checkpoint": saved, "configurable": saved}

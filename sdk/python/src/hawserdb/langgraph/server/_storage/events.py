@@ -1,0 +1,208 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Stores the events of runs in the output stream of ``server/work/THREAD``, and decodes them.
+
+A chunk is a batch of events of one attempt. An event's JSON is stored as its difference from the attempt's previous event
+of the same mode, because tokens repeat their metadata and ``values`` repeats the state. If the difference is large, the JSON
+becomes a version of ``server/large/THREAD/MODE``. A reader therefore decodes each attempt from its start.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import bisect
+import contextlib
+import json
+from collections.abc import AsyncIterator, Callable, Sequence
+from typing import Any, NamedTuple
+
+from ....aio import AsyncAgent, AsyncServeTurn
+from ....errors import HawserError, NotFound, VersionGone
+from .._common.log import log
+from .._common.tasks import background, is_set_within
+from .._common.wire import Json, encode
+from .records import LargeEvents, Records, retried
+
+START, END = "start", "end"  # the modes of an attempt's first event, and of a run's last event
+UNTRACKED = "untracked"  # the mode of the final values that checkpoints omit; only the result of a run shows them
+GAP = (
+    "gap"  # the mode of an event that a reader receives in place of lost events; it is never stored
+)
+SPAN = 1 << 24  # an event's seq is its attempt times SPAN, plus its number
+END_NUMBER = SPAN - (1 << 16)  # the thread protocol uses the later numbers for interrupts
+MAX_INLINE, MAX_CHUNK = 8 << 10, 56 << 10  # bytes
+FIRST_DELAY = 0.25  # seconds that the first batch waits for a token, because the cluster paces all appends except the first
+PERIOD = 0.1  # min seconds between two batches that are not full; a batch costs as much CPU time as several tokens
+
+
+class Part(NamedTuple):
+    """An event that a graph has produced."""
+
+    mode: str
+    data: Any
+    namespace: Sequence[str] = ()
+    node: str = ""
+    is_token: bool = False
+
+
+class Event(NamedTuple):
+    """A stored event. ``protocol`` is "run" or "thread", and ``text`` is JSON."""
+
+    run_id: str
+    protocol: str
+    millis: int
+    seq: int
+    mode: str
+    text: str
+    namespace: Sequence[str] = ()
+    node: str = ""
+
+
+def gap(run_id: str, seq: int) -> Event:
+    """Return the event that replaces lost events up to a seq."""
+    return Event(run_id, "run", 0, seq, GAP, json.dumps({"reason": "expired"}))
+
+
+def is_takeover(event: Event) -> bool:
+    """Report whether an event starts a later attempt of a run. A killed worker loses its last batch, whose steps may be saved."""
+    return event.mode == START and json.loads(event.text)["attempt"] > 1
+
+
+def _common_ends(old: str, new: str) -> tuple[int, int]:
+    """Return the lengths of the common prefix and suffix, which do not overlap."""
+    size = min(len(old), len(new))
+    head = bisect.bisect(range(1, size + 1), False, key=lambda n: not new.startswith(old[:n]))
+    return head, bisect.bisect(
+        range(1, size - head + 1), False, key=lambda n: not new.endswith(old[-n:])
+    )
+
+
+class EventWriter:
+    """Writes the events of one attempt. If the cluster refuses an event, the run continues without further events."""
+
+    def __init__(
+        self, records: Records, turn: AsyncServeTurn[Json], run: Json, attempt: int
+    ) -> None:
+        self._records, self._turn, self._thread_id = records, turn, run["thread_id"]
+        self._header = {"run": run["run_id"], "protocol": run["protocol"], "attempt": attempt}
+        self._previous: dict[str, str] = {}
+        self._large = records.large_events[run["run_id"], attempt] = LargeEvents()
+        self._large_agents: dict[str, AsyncAgent] = {}  # by mode
+        self._batch: list[object] = []
+        self._number = self._size = 0
+        self._has_failed = False
+        self._has_events, self._has_token = asyncio.Event(), asyncio.Event()
+
+    @contextlib.asynccontextmanager
+    async def sending(self) -> AsyncIterator[None]:
+        """Send batches during a block, and the last batch at its end."""
+        async with background(self._send_batches()):
+            yield
+        await self._send()
+
+    async def add(self, part: Part) -> None:
+        """Add an event to the next batch."""
+        self._number = END_NUMBER if part.mode == END else self._number + 1
+        if self._has_failed:
+            return
+        data = encode(part.data)
+        text = data.decode()
+        head, tail = _common_ends(self._previous.get(part.mode, ""), text)
+        middle = text[head : len(text) - tail]
+        content: object = [head, middle, tail]
+        if len(middle) > MAX_INLINE or len(json.dumps(middle)) > MAX_INLINE:
+            content = await self._save_large(part.mode, data)
+            self._large[part.mode] = self._number, text
+        item = [self._number, part.mode, list(part.namespace), part.node, content]
+        if self._size + (size := len(json.dumps(item))) > MAX_CHUNK:
+            await self._send()
+        self._batch.append(item)
+        self._previous[part.mode], self._size = text, self._size + size
+        self._has_events.set()
+        if part.is_token and not self._has_token.is_set():
+            self._has_token.set()
+            await self._send()
+
+    async def _save_large(self, mode: str, data: bytes) -> int:
+        async def change() -> int:
+            self._turn.check()
+            agent = self._large_agents.pop(mode, None) or await self._records.open_large(
+                self._thread_id, self._header["run"], mode
+            )
+            version = await agent.save(data)
+            self._large_agents[mode] = agent
+            return version.number
+
+        self._turn.check()
+        try:
+            return await retried(change)
+        except HawserError as error:
+            self._fail(error)
+            return 0
+
+    async def _send_batches(self) -> None:
+        if await is_set_within(self._has_token, FIRST_DELAY):
+            await asyncio.sleep(PERIOD)
+        while await self._has_events.wait():
+            await self._send()
+            await asyncio.sleep(PERIOD)
+
+    async def _send(self) -> None:
+        batch, self._batch, self._size = self._batch, [], 0
+        self._has_events.clear()
+        if batch and not self._has_failed:
+            try:
+                await self._turn.stream(
+                    {**self._header, "millis": int(1000 * self._records.now()), "events": batch}
+                )
+            except HawserError as error:
+                self._fail(error)
+
+    def _fail(self, error: HawserError) -> None:
+        self._has_failed = True
+        log.warning("run %s streams no further events: %s", self._header["run"], error)
+
+
+class EventDecoder:
+    """Decodes consecutive chunks. It omits the unwanted modes, and yields a gap for an event whose base has expired."""
+
+    def __init__(self, records: Records, thread_id: str, wants: Callable[[str], bool]) -> None:
+        self._records, self._thread_id, self._wants = records, thread_id, wants
+        self._previous: dict[str, str] = {}
+
+    async def decode(self, chunk: Json) -> AsyncIterator[Event]:
+        """Yield the events of a chunk."""
+        large = self._records.large_events.get((chunk["run"], chunk["attempt"]), LargeEvents())
+        for number, mode, namespace, node, content in chunk["events"]:
+            if mode not in (START, END) and not self._wants(mode):
+                continue
+            cached, text = large.get(mode, (0, ""))
+            seq = chunk["attempt"] * SPAN + number
+            if cached == number or (text := await self._text(mode, content)):
+                self._previous[mode] = text
+                yield Event(
+                    chunk["run"],
+                    chunk["protocol"],
+                    chunk["millis"],
+                    seq,
+                    mode,
+                    text,
+                    namespace,
+                    node,
+                )
+            else:
+                yield gap(chunk["run"], seq)
+
+    async def _text(self, mode: str, content: Any) -> str:
+        old = self._previous.pop(mode, "")
+        if isinstance(content, list):
+            head, middle, tail = content
+            return (
+                f"{old[:head]}{middle}{old[len(old) - tail :]}" if head + tail <= len(old) else ""
+            )
+        agent: Any = self._records.agent("large", self._thread_id, mode)
+        try:
+            return str(await agent.load(version=content, as_=bytes), "utf-8")
+        except (NotFound, VersionGone):
+            return ""

@@ -1,0 +1,112 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Chooses the tags by which searches find records. Each value in the metadata, and each item of a list, becomes a tag.
+
+A record with too many values is partial. It has tags for the keys of authorization filters first, so that only its own users read
+it in their searches. ``server/index`` lists those keys, and only grows. A partial record has a tag with the length of that list.
+If even the lists under those keys are too long, the record is also wide, and each search by an item of a list reads it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Sequence
+
+from .._access.auth import Filter
+from .._common.wire import Json, listed
+
+PARTIAL, WIDE = "partial", "wide"
+OVERFLOW = "overflow"  # release 0.4.0 gave a record with too many strings only this tag
+ALL_VALUES = "values"  # release 0.4.0 omits this tag, and the tags of values that are no strings
+MAX_INDEXED, MAX_TAG = 12, 100  # metadata values with a tag; bytes of a readable tag
+MAX_KEYS = 8  # keys of filters
+MAX_QUERY = 3  # tags in one query, besides the status
+
+
+def required_by(allowed: Filter) -> Json:
+    """Return metadata whose tags each record within a filter has."""
+    return {
+        **{key: listed(value) for key, value in allowed.contained.items() if value != []},
+        **allowed.equal,
+    }
+
+
+def only_strings(metadata: Json) -> Json:
+    """Return the entries for which every release has saved tags."""
+    return {key: value for key, value in metadata.items() if isinstance(value, str)}
+
+
+def _tags(metadata: Json, keys: Iterable[str]) -> list[str]:
+    return list(
+        dict.fromkeys(
+            tag for key in keys if key in metadata for tag in _tags_of(key, metadata[key])
+        )
+    )
+
+
+def _tags_of(key: str, value: object) -> list[str]:
+    if isinstance(value, str):
+        text = f"{key}={value}"
+        return [
+            text
+            if len(text) <= MAX_TAG and text.isascii() and text.isprintable()
+            else _digest(text)
+        ]
+    parts = [[item] for item in value] if isinstance(value, list) and value else [value]
+    return ["#" + _digest(json.dumps([key, _normalized(part)], sort_keys=True)) for part in parts]
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
+
+
+def _normalized(value: object) -> object:
+    """Return one form for all equal JSON values, such as 1 and 1.0."""
+    if isinstance(value, dict):
+        return {key: _normalized(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_normalized(item) for item in value]
+    return int(value) if isinstance(value, float) and value.is_integer() else value
+
+
+def _without_lists(metadata: Json) -> Json:
+    return {key: value for key, value in metadata.items() if not isinstance(value, list)}
+
+
+def is_partial(metadata: Json) -> bool:
+    """Report whether the tags of a record depend on the keys of filters."""
+    return len(_tags(metadata, metadata)) > MAX_INDEXED
+
+
+def metadata_tags(metadata: Json, filter_keys: Sequence[str]) -> list[str]:
+    """Return the tags of a record's metadata."""
+    keys = [*filter_keys, *only_strings(metadata), *metadata]
+    if not is_partial(metadata):
+        return [ALL_VALUES, *_tags(metadata, keys)]
+    marks = [ALL_VALUES, PARTIAL, f"{PARTIAL}:{len(filter_keys)}"]
+    if len(_tags(metadata, filter_keys)) >= MAX_INDEXED:
+        marks, metadata = [*marks, WIDE], _without_lists(metadata)
+    return [*marks, *_tags(metadata, keys)][: MAX_INDEXED + 2]
+
+
+def outdated_tags(required: Json, filter_keys: Sequence[str]) -> list[str]:
+    """Return the tags of the records that were saved before the keys of a filter were known."""
+    known = max(
+        (number + 1 for number, key in enumerate(filter_keys) if key in required), default=0
+    )
+    return [OVERFLOW, *(f"{PARTIAL}:{number}" for number in range(known))]
+
+
+def queries_for(required: Json, wanted: Json, filter_keys: Sequence[str]) -> list[list[str]]:
+    """Return queries that together find all records with the values of a filter and a search, or none if no tag applies."""
+    tags = list(dict.fromkeys([*_tags(required, required), *_tags(wanted, only_strings(wanted))]))[
+        :MAX_QUERY
+    ]
+    if not tags:
+        return []
+    certain, single = _tags(required, filter_keys), _tags(_without_lists(required), filter_keys)
+    partial = [] if set(tags) <= set(certain) else [[*certain[: MAX_QUERY - 1], PARTIAL]]
+    wide = [] if single == certain else [[*single[: MAX_QUERY - 1], WIDE]]
+    return [tags, *partial, *wide, *([tag] for tag in outdated_tags(required, filter_keys))]

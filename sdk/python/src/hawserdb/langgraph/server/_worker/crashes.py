@@ -1,0 +1,103 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Counts the unfinished attempts of a run, so that a graph that kills its process is not repeated forever.
+
+An attempt counts as a crash unless its process excuses it: at a shutdown, or after it has survived the loss of its claims.
+In a run's entry, ``failed`` lists the unfinished attempts at ``checkpoint``, and ``excused`` lists the excused attempts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+from collections.abc import AsyncIterator, Iterator
+
+from ....errors import Fenced, HawserError, OutcomeUnknown, OwnershipLost, Unavailable
+from .._common.log import log
+from .._common.tasks import background
+from .._common.wire import Json
+from .._resources.backend import Backend
+from .._resources.runs import entry_of
+from .._storage.records import Records, retried
+
+MAX_CRASHES, MAX_FAILED = 3, 20  # attempts at one checkpoint
+MAX_UNSAVED = 1000  # excuses; further attempts count as crashes
+RETRY = 1.0  # seconds
+
+
+def count_failure(entry: Json, checkpoint: str) -> None:
+    """Record that the run's latest attempt has stopped at a checkpoint."""
+    earlier = entry["failed"] if entry.get("checkpoint") == checkpoint else []
+    entry.update(failed=[*earlier, entry["attempt"]][-MAX_FAILED:], checkpoint=checkpoint)
+
+
+def count_crashes(entry: Json) -> int:
+    """Return the number of the run's failed attempts that have no excuse."""
+    return len(set(entry.get("failed", ())).difference(entry.get("excused", ())))
+
+
+def crash_message(entry: Json) -> str:
+    """Return the reason to give up a run, or an empty string."""
+    failed = set(entry.get("failed", ()))
+    if len(failed) < MAX_FAILED and count_crashes(entry) < MAX_CRASHES:
+        return ""
+    return f"{len(failed)} attempts have stopped at the same checkpoint; see the servers' logs"
+
+
+class Excuses:
+    """Saves the excuses of this process as soon as the cluster is available."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._records, self._running = backend.records, backend.attempts
+        self._unsaved = asyncio.Queue[tuple[str, str, int]](MAX_UNSAVED)
+
+    @contextlib.asynccontextmanager
+    async def saving(self, draining: asyncio.Event) -> AsyncIterator[None]:
+        """Save excuses during a block."""
+        async with background(self._save_all()), background(self._excuse_running(draining)):
+            yield
+
+    @contextlib.contextmanager
+    def watching(self, thread_id: str, entry: Json) -> Iterator[None]:
+        """Excuse the attempt in a block if the process drains, or loses its claims or the cluster."""
+        self._running.add(key := (thread_id, entry["run_id"], entry["attempt"]))
+        try:
+            yield
+        except (asyncio.CancelledError, Fenced, OwnershipLost, OutcomeUnknown, Unavailable):
+            self._excuse(key)
+            raise
+        finally:
+            self._running.discard(key)
+
+    def _excuse(self, key: tuple[str, str, int]) -> None:
+        with contextlib.suppress(asyncio.QueueFull):
+            self._unsaved.put_nowait(key)
+
+    async def _excuse_running(self, draining: asyncio.Event) -> None:
+        await draining.wait()  # a supervisor may kill the process before the grace period ends
+        for key in self._running:
+            self._excuse(key)
+
+    async def _save_all(self) -> None:
+        while key := await self._unsaved.get():
+            try:
+                await retried(functools.partial(save_excuse, self._records, *key))
+            except HawserError as error:
+                if error.retry == "never":
+                    log.warning(
+                        "an interrupted attempt of run %s counts as a crash: %s", key[1], error
+                    )
+                else:
+                    self._excuse(key)
+                    await asyncio.sleep(RETRY)
+
+
+async def save_excuse(records: Records, thread_id: str, run_id: str, attempt: int) -> None:
+    """Record that an attempt is no crash. Raise Conflict if another writer interferes."""
+    agent, thread = await records.find("threads", thread_id)
+    entry = entry_of(thread, run_id) if thread and not thread.get("is_deleted") else {}
+    if entry and attempt not in entry.get("excused", ()):
+        entry["excused"] = sorted({*entry.get("excused", ()), attempt})[-MAX_FAILED:]
+        await records.save(agent, thread)

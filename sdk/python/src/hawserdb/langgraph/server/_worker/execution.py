@@ -1,0 +1,200 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Calls the graph for one attempt, and turns the graph's faults into the result of its run."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+from langgraph.errors import GraphDrained, is_invalid_resume
+
+from ....errors import Fenced, HawserError, OwnershipLost
+from .._access.auth import Caller
+from .._access.local import run_caller
+from .._common.log import log
+from .._common.wire import Json, plain
+from .._graph.delivery import Delivery
+from .._graph.exits import GraphExit
+from .._graph.saver import ServedRun, served_run
+from .._graph.untracked import Untracked
+from .._resources.answers import UnusedAnswer, plan_delivery, returns_to_breakpoint
+from .._resources.backend import Backend
+from .._resources.state import reading
+from .._storage.events import UNTRACKED, EventWriter
+from .invoke import invoke
+from .repair import Inspection, continue_from
+from .run_parts import PAUSED
+
+MAX_MESSAGE = 4000  # characters of an error
+MAX_CAUSES = 20  # chained exceptions that are examined
+UNUSED = "no interrupt has received the answer, because its node has not asked again; check the thread's state"
+
+
+@dataclass
+class Result:
+    """The end of a run. ``outcome`` contains its status and its error."""
+
+    outcome: Json
+    is_idle: bool = False
+    """Whether the graph is known to have no work left."""
+    keeps_questions: bool = False
+    """Whether the thread's questions are open for other answers, although the run has failed."""
+
+
+def failure(kind: str, message: str, status: str = "error") -> Json:
+    """Return the outcome of a failed run."""
+    return {"status": status, "error": plain({"error": kind, "message": message[:MAX_MESSAGE]})}
+
+
+def failure_of(error: BaseException) -> Json:
+    """Return the outcome for an error of the project's code. Raise the error if another attempt can succeed."""
+    if isinstance(error, (Fenced, OwnershipLost)) or (
+        isinstance(error, HawserError) and error.retry != "never"
+    ):
+        raise error
+    return failure(error.kind if isinstance(error, GraphExit) else type(error).__name__, str(error))
+
+
+def _is_refused_answer(error: BaseException | None) -> bool:
+    """Report whether LangGraph has saved no answer, because of this error or one of its causes."""
+    for _ in range(MAX_CAUSES):
+        if error is None:
+            break
+        if isinstance(error, UnusedAnswer) or is_invalid_resume(error):
+            return True
+        error = error.__cause__ or error.__context__
+    return False
+
+
+@dataclass
+class Execution:
+    """The work of an attempt that a cancellation or a timeout stops."""
+
+    backend: Backend
+    thread: Json
+    run: Json
+    caller: Caller
+    events: EventWriter
+    entry: Json
+    """The run's entry in its thread at the start of the attempt."""
+    continues: bool
+    """Whether an earlier attempt has stored the run's input."""
+    note: Callable[[Json], Awaitable[None]]
+    """Saves fields in the run's entry, for later attempts."""
+    roll_back: Callable[[], Awaitable[bool]]
+    """Restores the checkpoints from before the run, and reports whether that was possible."""
+
+    async def result(self) -> Result | None:
+        """Return the end of the run, or None if another process must continue the run."""
+        run_caller.set(self.caller)
+        result = Result(self.entry["failure"]) if "failure" in self.entry else await self._call()
+        if result and "error" in result.outcome and await self._repair(result, may_repeat=True):
+            self.continues = False
+            self.run = {
+                **self.run,
+                "request": {**self.run["request"], "checkpoint": {}},
+            }  # it may name the rejected state
+            result = await self._call()
+            if result and "error" in result.outcome:
+                await self._repair(result, may_repeat=False)
+        return result
+
+    async def _call(self) -> Result | None:
+        try:
+            return await self._stream(await self._delivery())
+        except GraphDrained:
+            return None
+        except BaseException as error:
+            if isinstance(error, GeneratorExit) or _is_cancelled():
+                raise
+            outcome = failure_of(error)
+            log.exception(
+                "run %s of thread %s has failed", self.run["run_id"], self.run["thread_id"]
+            )
+            return Result(outcome, keeps_questions=_is_refused_answer(error))
+
+    async def _delivery(self) -> Delivery:
+        command = self.run["request"]["command"]
+        if "resume" not in command:
+            return Delivery()
+        async with reading(self.backend, self.thread, self.caller) as reader:
+            return await plan_delivery(reader, command, continues=self.continues)
+
+    async def _stream(self, delivery: Delivery) -> Result:
+        stops_again = not self.continues and await returns_to_breakpoint(
+            self.backend.saver, self.thread, self.run["request"]
+        )
+        untracked = Untracked(self.run["run_id"], self.entry["attempt"], self.run["request"])
+        served_run.set(
+            ServedRun(
+                self.run["thread_id"],
+                self.backend.draining.is_set,
+                delivery,
+                untracked,
+                stops_again,
+            )
+        )
+        result, is_noted = (
+            Result({"status": "success"}, is_idle=True),
+            self.continues and "has_unused_answer" in self.entry,
+        )
+        async with contextlib.aclosing(
+            invoke(self.backend, self.run, self.caller, continues=self.continues)
+        ) as parts:
+            async for part in parts:
+                if delivery.is_unused and not is_noted:
+                    await self.note({"has_unused_answer": True})
+                    is_noted = True
+                if part is PAUSED:
+                    result.is_idle = False
+                    continue
+                await self.events.add(part)
+                if part.mode == UNTRACKED:
+                    result.outcome["has_untracked"] = True
+        if delivery.is_unused or is_noted:
+            raise UnusedAnswer(UNUSED)
+        return result
+
+    async def _repair(self, result: Result, *, may_repeat: bool) -> bool:
+        """Remove the values that the state class has rejected. Report whether they were older, so that the run can succeed."""
+        try:
+            async with reading(self.backend, self.thread, self.caller) as reader:
+                inspection = Inspection(reader, self.run, result.outcome["error"]["error"])
+                repair = await inspection.find_repair()
+                if repair.valid:
+                    await self.note(
+                        {"failure": result.outcome}
+                    )  # a copy lacks the request, so an attempt would begin again
+                    await continue_from(reader, repair.valid)
+                if not repair.is_input_rejected or not await self.roll_back():
+                    return False
+                result.keeps_questions = True
+                if not may_repeat or self.run["request"]["command"]:
+                    return False
+                earlier = await inspection.find_earlier_repair()
+                if not earlier.valid:
+                    return False
+                log.warning(
+                    "thread %s continues without its last step, which its state class rejects",
+                    self.run["thread_id"],
+                )
+                await continue_from(reader, earlier.valid)
+                return True
+        except Exception as error:  # a graph factory that keeps failing must not keep the run open
+            log.warning(
+                "cannot check the state of thread %s: %s",
+                self.run["thread_id"],
+                failure_of(error)["error"]["error"],
+            )
+            return False
+
+
+def _is_cancelled() -> bool:
+    """Report whether the server has cancelled the current task. A node can also raise CancelledError itself."""
+    task: Any = asyncio.current_task()
+    return bool(task.cancelling())

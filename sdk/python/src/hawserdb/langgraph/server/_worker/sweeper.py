@@ -1,0 +1,105 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Handles the timers of crons and threads. A timer is saved with its record, and one query returns the earliest timers."""
+
+from __future__ import annotations
+
+import asyncio
+
+from ....errors import Conflict, HawserError
+from ..._recovery import is_expiry_paused
+from .._common.log import log
+from .._common.tasks import background
+from .._resources import crons as _crons
+from .._resources import restored as _restored
+from .._resources import threads as _threads
+from .._resources.backend import Backend
+from .._storage.records import DUE, PREFIX, due_order
+
+PERIOD = 1.0  # seconds between two queries
+RETRY = 30.0  # seconds after which any process repeats the work of a timer
+CHECK_PERIOD = 60.0  # seconds between two checks for restored crons and assistants
+BATCH = 8
+SWEEPS = {"threads": _threads.sweep, "crons": _crons.sweep}
+
+
+async def sweep(backend: Backend) -> None:
+    """Handle due timers and restored records until the task is cancelled."""
+    await backend.started.wait()
+    async with background(_check_restored(backend)):
+        while True:
+            try:
+                timers = await asyncio.to_thread(_due_timers, backend)
+            except HawserError as error:
+                timers = {}
+                log.warning(
+                    "cannot read the timers of crons and threads, and will retry: %s", error
+                )
+            if not any(
+                await asyncio.gather(
+                    *(_handle(backend, name, number) for name, number in timers.items())
+                )
+            ):
+                await asyncio.sleep(PERIOD)
+
+
+def _due_timers(backend: Backend) -> dict[str, int]:
+    """Return the versions of the earliest due timers, by name. While retention is paused, return only those of crons."""
+    hawser = backend.hawser.sync
+
+    def below(prefix: str) -> dict[str, int]:
+        timers = (each.version for each in hawser.agents(prefix, tags=[DUE], limit=BATCH))
+        return {
+            timer.agent: timer.number
+            for timer in timers
+            if timer and (timer.order or 0) > due_order(backend.records.now())
+        }
+
+    timers, crons = below(f"{PREFIX}/{DUE}"), f"{PREFIX}/{DUE}/crons"
+    has_threads = any(not name.startswith(crons) for name in timers)
+    return below(crons) if has_threads and is_expiry_paused(hawser, PREFIX) else timers
+
+
+async def _check_restored(backend: Backend) -> None:
+    """Find the restored records for which no worker gets a message: crons, assistants, and the threads of release 0.4.0."""
+    records = backend.records
+    while True:
+        next_check = records.now() + CHECK_PERIOD
+        try:
+            await _restored.check_all(backend, "crons")
+            await _restored.check_all(backend, "assistants")
+            agent, index = await records.find("index")
+            if not index.get("has_checked_threads"):
+                await _restored.check_all(backend, "threads")
+                await agent.save({**index, "has_checked_threads": True})
+        except Conflict:
+            pass
+        except Exception:
+            log.exception("the check for restored records has failed, and will be repeated")
+        while records.now() < next_check:  # the cluster's clock can jump
+            await asyncio.sleep(PERIOD)
+
+
+async def _handle(backend: Backend, name: str, number: int) -> bool:
+    """Postpone a timer so that other processes skip it, and do its work. Report whether that succeeded."""
+    kind, key = name.split("/")[-2:]
+
+    async def set_time(seconds: float) -> None:
+        await agent.save({"at": seconds}, tags=[DUE], order=due_order(seconds))
+
+    try:
+        agent, _ = await backend.records.find(DUE, kind, key)
+        if (
+            agent.head != number
+        ):  # only the order counts, because a restored timer can have another time in its state
+            return False
+        await set_time(backend.records.now() + RETRY)
+        following = await SWEEPS[kind](backend, key)
+        await (set_time(following) if following else agent.delete())
+    except Conflict:
+        return False
+    except Exception:
+        log.exception("the timer of %s/%s has failed, and will be retried", kind, key)
+        return False
+    return True
