@@ -27,8 +27,8 @@ from hawserdb import Hawser, HawserError, durable
 from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.clock import ClusterClock, now
 from hawserdb._transport.http import Transport
-from hawserdb.durable import resume
-from hawserdb.durable.policy import Policy
+from hawserdb.durable._driver.policy import Policy
+from hawserdb.durable._runner import resume
 from model.node import Node
 
 HOUR, DAY = 3600, 86400

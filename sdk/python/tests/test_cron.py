@@ -12,8 +12,8 @@ from test_durable_series import NOON, started
 
 from hawserdb import Invalid, durable
 from hawserdb._base.cron import Cron
-from hawserdb.durable.schedule import DAY, SECOND, UTC
-from hawserdb.durable.series import Series
+from hawserdb.durable._series.schedule import DAY, SECOND, UTC
+from hawserdb.durable._series.series import Series
 
 MINUTE = 60 * SECOND
 BERLIN = datetime.datetime(2020, 1, 1, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin"))

@@ -45,7 +45,11 @@ def examples_of_docstrings():
     """doctest's own search skips a class whose __module__ names another module."""
     package = pathlib.Path(hawserdb.__path__[0])
     for file in sorted(
-        [*package.glob("_*/*.py"), *package.glob("durable/*.py"), package / "testing/__init__.py"]
+        [
+            *package.glob("_*/*.py"),
+            *package.glob("durable/**/*.py"),
+            package / "testing/__init__.py",
+        ]
     ):
         for node in ast.walk(ast.parse(file.read_text())):
             if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):

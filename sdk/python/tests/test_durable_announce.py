@@ -11,7 +11,7 @@ from runs import advance
 from streamed import read, remaining, trace
 
 from hawserdb import durable
-from hawserdb.durable.claim import Claim
+from hawserdb.durable._journal.claim import Claim
 
 
 def shipping(data=None, **options):

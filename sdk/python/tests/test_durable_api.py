@@ -24,7 +24,8 @@ from wait import until
 from hawserdb import AsyncHawser, Invalid, NotDone, durable
 from hawserdb._adapters.context import TrackedStep
 from hawserdb._tasks.calls import in_thread
-from hawserdb.durable import control, replay
+from hawserdb.durable import control
+from hawserdb.durable._driver import replay
 
 calls = []
 

@@ -99,8 +99,8 @@ def test_a_stalled_request_does_not_block_later_saves(db):
 @pytest.fixture
 def on_time(monkeypatch):
     """Keep a busy machine from causing the saves and requests that slow runs need."""
-    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 600)
-    monkeypatch.setattr(durable.journal, "SHORT_ATTEMPT", 600)
+    monkeypatch.setattr(durable._journal.claim, "BEGIN_WINDOW", 600)
+    monkeypatch.setattr(durable._journal.journal, "SHORT_ATTEMPT", 600)
     monkeypatch.setattr(durable.inspection, "LOG_WAIT_AFTER", 600)
 
 

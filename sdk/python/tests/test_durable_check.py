@@ -16,7 +16,7 @@ from runs import advance
 
 from hawserdb import Hawser, HawserError, durable, testing
 from hawserdb._store.stream_writer import Output
-from hawserdb.durable import check
+from hawserdb.durable._commands import check
 
 DAY = 86400
 

@@ -18,7 +18,8 @@ from wait import until
 
 from hawserdb import Agent, NotFound, durable
 from hawserdb._base.errors import from_problem
-from hawserdb.durable import control, mailbox
+from hawserdb.durable import control
+from hawserdb.durable._driver import mailbox
 from hawserdb.durable.workflow import WorkflowFunction
 
 
@@ -199,7 +200,7 @@ def test_a_child_ends_although_its_parent_is_deleted(db):
 
 def test_a_parent_with_a_full_inbox_gets_its_result_and_all_messages(db, monkeypatch, caplog):
     monkeypatch.setattr(mailbox, "MIN_POLL", 1.5)
-    monkeypatch.setattr("hawserdb.durable.journal.MAX_BUFFERED", 2)
+    monkeypatch.setattr("hawserdb.durable._journal.journal.MAX_BUFFERED", 2)
     parent = durable.workflow(
         lambda run: [run.call(price, 1).amount, *(run.receive() for _ in range(5))]
     )

@@ -107,7 +107,7 @@ def test_the_cleanup_waits_for_the_step_that_was_running_and_undoes_it(db):
 
 
 def test_a_changed_program_does_not_skip_the_cleanup_silently(db, monkeypatch):
-    monkeypatch.setattr("hawserdb.durable.replay.GRACE", 0)
+    monkeypatch.setattr("hawserdb.durable._driver.replay.GRACE", 0)
     keys, calls = ["reserve"], []
 
     @durable.workflow

@@ -17,9 +17,9 @@ from wait import until
 
 from hawserdb import Agent, Hawser, OutcomeUnknown, durable, testing
 from hawserdb.dev import binary
-from hawserdb.durable import appends, claim, journal
-from hawserdb.durable.appends import Document
-from hawserdb.durable.records import POSITIONS, Records
+from hawserdb.durable._journal import appends, claim, journal
+from hawserdb.durable._journal.appends import Document
+from hawserdb.durable._journal.records import POSITIONS, Records
 from hawserdb.durable.run import Stopped
 
 

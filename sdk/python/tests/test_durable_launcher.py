@@ -11,7 +11,7 @@ from unittest import mock
 import pytest
 from wait import until
 
-from hawserdb.durable._launcher import Launcher
+from hawserdb.durable._concurrency.launcher import Launcher
 
 
 @pytest.fixture
@@ -58,7 +58,7 @@ LATE_PATCH = """
 import threading, time
 from unittest import mock
 from gevent import monkey
-from hawserdb.durable.monitor import monitored
+from hawserdb.durable._runner.monitor import monitored
 
 def execute():
     execution, checked = mock.MagicMock(running=(), attempts=()), threading.Event()

@@ -22,9 +22,10 @@ from wait import until
 
 from hawserdb import durable
 from hawserdb._base.monotonic import now
-from hawserdb.durable import blocks, loops, monitor, shared_loop
-from hawserdb.durable.execution import Execution
-from hawserdb.durable.loops import is_held_back
+from hawserdb.durable._asyncio import blocks, loops, shared_loop
+from hawserdb.durable._asyncio.loops import is_held_back
+from hawserdb.durable._driver.execution import Execution
+from hawserdb.durable._runner import monitor
 
 HOUR = 3600
 
@@ -390,7 +391,7 @@ def test_an_awaited_run_that_has_begun_on_the_loop_is_replayed_unless_that_is_un
 LOCKING = """
 import asyncio, os, sys, threading
 from hawserdb import durable
-from hawserdb.durable import blocks
+from hawserdb.durable._asyncio import blocks
 
 blocks.DEADLOCK = 1
 os.chdir("/")

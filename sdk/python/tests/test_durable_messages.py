@@ -15,11 +15,11 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import Invalid, OutcomeUnknown, durable
-from hawserdb.durable.appends import Appender
-from hawserdb.durable.async_steps import AsyncStep, Scheduler
-from hawserdb.durable.execution import Execution
-from hawserdb.durable.mailbox import Mailbox
-from hawserdb.durable.stay import Stay
+from hawserdb.durable._asyncio.async_steps import AsyncStep, Scheduler
+from hawserdb.durable._driver.execution import Execution
+from hawserdb.durable._driver.mailbox import Mailbox
+from hawserdb.durable._driver.stay import Stay
+from hawserdb.durable._journal.appends import Appender
 
 DAY = datetime.timedelta(days=1)
 
@@ -73,7 +73,7 @@ def test_a_run_receives_each_message_once_and_needs_no_thread_meanwhile(db):
 
 
 def test_a_run_receives_more_messages_than_one_save_consumes(db, monkeypatch):
-    monkeypatch.setattr("hawserdb.durable.journal.MAX_BUFFERED", 110)
+    monkeypatch.setattr("hawserdb.durable._journal.journal.MAX_BUFFERED", 110)
     handle = collect.start("a", 120)
     for number in range(120):
         durable.send("a", number, hawser=db)

@@ -15,7 +15,7 @@ from test_durable_rules import WAIT, calls, program
 
 from hawserdb import Invalid, durable
 from hawserdb._codec import convert, state
-from hawserdb.durable import functions
+from hawserdb.durable._journal import functions
 
 __all__ = ["program"]
 

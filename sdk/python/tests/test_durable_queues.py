@@ -24,8 +24,8 @@ from hawserdb._tasks.calls import in_thread
 from hawserdb._transport.http import Transport
 from hawserdb._workers import queue as _queue
 from hawserdb._workers.queue import Claimer
-from hawserdb.durable import execution
-from hawserdb.durable.capacity import Capacity, Job
+from hawserdb.durable._driver import execution
+from hawserdb.durable._worker.capacity import Capacity, Job
 
 SECOND = datetime.timedelta(seconds=1)
 
@@ -199,8 +199,10 @@ def test_more_workers_make_no_more_calls(db, monkeypatch):
 
     monkeypatch.setattr(Transport, "call", counted)
     monkeypatch.setattr(Claimer.claim, "__defaults__", ((), 60))
-    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 600)  # a slow step needs another save
-    monkeypatch.setattr(durable.journal, "SHORT_ATTEMPT", 600)
+    monkeypatch.setattr(
+        durable._journal.claim, "BEGIN_WINDOW", 600
+    )  # a slow step needs another save
+    monkeypatch.setattr(durable._journal.journal, "SHORT_ATTEMPT", 600)
     one, many = calls_with(1), calls_with(4)
     assert one["PUT", "state"] + one["POST", "append"] == 40
     assert many.total() <= 1.1 * one.total()

@@ -23,7 +23,7 @@ from wait import until
 
 from hawserdb import durable
 from hawserdb._workers.queue import RATE
-from hawserdb.durable.journal import FORMAT
+from hawserdb.durable._journal.journal import FORMAT
 
 
 class Release(NamedTuple):

@@ -17,7 +17,7 @@ import pytest
 from runs import advance
 
 from hawserdb import durable
-from hawserdb.durable import replay
+from hawserdb.durable._driver import replay
 from hawserdb.durable.run import Stopped
 
 pytestmark = pytest.mark.usefixtures("each_format")
@@ -420,7 +420,7 @@ def test_the_wait_for_a_removed_sleep_does_not_count_against_a_timeout(db, monke
         return await asyncio.wait_for(run.step("quick", str, "in time"), replay.GRACE)
 
     monkeypatch.setattr(
-        "hawserdb.durable.steps.Step._commit", lambda *_, **__: None
+        "hawserdb.durable._driver.steps.Step._commit", lambda *_, **__: None
     )  # a slow save would use up the timeout
     assert replayed(db, job) == "in time"
 

@@ -5,7 +5,7 @@
 
 import pytest
 
-from hawserdb.durable.resume import _mentions_cleanup
+from hawserdb.durable._runner.resume import _mentions_cleanup
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,9 @@ import pytest
 from runs import advance
 
 from hawserdb import durable
-from hawserdb.durable import decorator, functions, replay
+from hawserdb.durable import decorator
+from hawserdb.durable._driver import replay
+from hawserdb.durable._journal import functions
 
 HEAD = """
 import asyncio, datetime, random

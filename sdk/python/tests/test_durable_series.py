@@ -20,10 +20,10 @@ from wait import until
 from hawserdb import Hawser, Invalid, durable, testing
 from hawserdb._tasks.calls import in_thread
 from hawserdb.durable import inspection
-from hawserdb.durable.presence import Presence, lock_of
+from hawserdb.durable._series.schedule import DAY, SECOND, UTC
+from hawserdb.durable._series.series import TAKEOVER, Series
+from hawserdb.durable._worker.presence import Presence, lock_of
 from hawserdb.durable.run import Stopped
-from hawserdb.durable.schedule import DAY, SECOND, UTC
-from hawserdb.durable.series import TAKEOVER, Series
 
 NOON = datetime.datetime(2027, 3, 26, 12, tzinfo=UTC)
 HOUR = datetime.timedelta(hours=1)
@@ -358,7 +358,7 @@ def test_a_repeated_start_tries_no_save(db: Hawser, monkeypatch: pytest.MonkeyPa
 def test_labels_name_the_running_step_and_the_question(
     db: Hawser, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(durable.claim, "BEGIN_WINDOW", 0)  # every attempt saves its start
+    monkeypatch.setattr(durable._journal.claim, "BEGIN_WINDOW", 0)  # every attempt saves its start
     seen: list[list[str | None]] = []
 
     def look() -> None:

@@ -11,7 +11,7 @@ import pytest
 from wait import until
 
 from hawserdb import durable, testing
-from hawserdb.durable import schedule
+from hawserdb.durable._series import schedule
 from hawserdb.testing.workflows import Kit
 
 UTC = datetime.timezone.utc

@@ -24,8 +24,10 @@ from wait import until
 
 from hawserdb import Invalid, durable, testing
 from hawserdb._engine.journal import in_doubt
-from hawserdb.durable import journal, monitor, replay, resume, steps
-from hawserdb.durable.policy import Policy
+from hawserdb.durable._driver import replay, steps
+from hawserdb.durable._driver.policy import Policy
+from hawserdb.durable._journal import journal
+from hawserdb.durable._runner import monitor, resume
 from hawserdb.durable.run import Stopped
 
 

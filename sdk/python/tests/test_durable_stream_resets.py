@@ -12,7 +12,7 @@ from streamed import remaining
 from wait import until
 
 from hawserdb import Hawser, HawserError, durable
-from hawserdb.durable import stream
+from hawserdb.durable._driver import stream
 
 
 def refund_that(interruption, *, has_rest=True, **options):

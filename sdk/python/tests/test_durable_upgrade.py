@@ -17,7 +17,8 @@ from outside import working
 from wait import until
 
 from hawserdb import Hawser, durable, testing
-from hawserdb.durable import replay, worker
+from hawserdb.durable._driver import replay
+from hawserdb.durable._worker import worker
 
 DAY = "2026-01-02"
 SHIP = ("Ship it?", "yes")

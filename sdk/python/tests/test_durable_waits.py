@@ -21,8 +21,9 @@ from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable
 from hawserdb._tasks.calls import in_thread
-from hawserdb.durable import execution, inspection
+from hawserdb.durable import inspection
 from hawserdb.durable.__main__ import work
+from hawserdb.durable._driver import execution
 from hawserdb.durable.worker import Worker
 
 DAY = datetime.timedelta(1)

@@ -19,8 +19,8 @@ from runs import idle_in
 from wait import until
 
 from hawserdb import durable
+from hawserdb.durable._driver.steps import Step
 from hawserdb.durable.run import Stopped
-from hawserdb.durable.steps import Step
 
 JOBS = """
 import asyncio, itertools, multiprocessing, os, subprocess, time
@@ -230,6 +230,6 @@ def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog, m
         )
         assert durable.status("a").state == "open"
         monkeypatch.setattr(
-            "hawserdb.durable.worker.DECLINE", 2
+            "hawserdb.durable._worker.worker.DECLINE", 2
         )  # no other worker takes the run, so the field was removed
         assert durable.result("a", timeout=120) == "ignored the coupon"

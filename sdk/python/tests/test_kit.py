@@ -16,7 +16,7 @@ import pytest
 from pages import blocks
 
 from hawserdb import Invalid, durable
-from hawserdb.durable.policy import Policy
+from hawserdb.durable._driver.policy import Policy
 from hawserdb.testing import plugin
 
 hawser = plugin.hawser
@@ -87,7 +87,7 @@ def test_retries_sleeps_in_steps_and_timeouts_are_skipped(hawser):
 def test_the_pauses_before_the_retries_of_a_workflow_are_skipped(
     hawser, monkeypatch, error, executions
 ):
-    monkeypatch.setattr("hawserdb.durable.resume.BODY", Policy(pause=HOUR.total_seconds()))
+    monkeypatch.setattr("hawserdb.durable._runner.resume.BODY", Policy(pause=HOUR.total_seconds()))
     began = []
 
     @durable.workflow

@@ -33,6 +33,10 @@ ALLOWED = {
     "itertools",
 }
 ALLOWED |= {"collections.abc", "math", "typing", ".._base.errors", ".._base.old_texts"}
+PUBLIC_DURABLE_FILES = {
+    f"durable/{name}.py"
+    for name in ("aio", "control", "decorator", "handle", "inspection", "limit", "run", "workflow")
+}
 
 
 def test_the_engine_imports_no_threads_clocks_randomness_or_io():
@@ -54,13 +58,17 @@ def test_the_engine_imports_no_threads_clocks_randomness_or_io():
 
 @pytest.fixture(scope="module")
 def released():
-    """Return the files of 0.3.0 by their paths within the package."""
-    command = ["git", "archive", "--format=zip", "3e359e39:sdk/python/src/hawserdb"]
+    return files_of("3e359e39", "0.3.0")
+
+
+def files_of(commit, release):
+    """Return the files of a release by their paths within the package."""
+    command = ["git", "archive", "--format=zip", f"{commit}:sdk/python/src/hawserdb"]
     archive = subprocess.run(
         command, cwd=pathlib.Path(__file__).parents[3], capture_output=True, check=False
     )
     if archive.returncode:
-        pytest.skip("this checkout lacks the commit of 0.3.0")
+        pytest.skip(f"this checkout lacks the commit of {release}")
     with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
         return {
             name: files.read(name).decode() for name in files.namelist() if name.endswith(".py")
@@ -104,3 +112,32 @@ def test_the_annotations_of_public_dataclasses_can_be_resolved():
     classes = [value for value in values if dataclasses.is_dataclass(value)]
     assert hawserdb.Version in classes
     assert all(typing.get_type_hints(kind) for kind in classes)
+
+
+def test_durable_keeps_the_modules_that_the_journals_and_pickles_of_0_4_0_can_name():
+    """They name the module of a public class or function, or of an exception class."""
+    checked = set()
+    for path, source in files_of("0c0f2053", "0.4.0").items():
+        if not path.startswith("durable/"):
+            continue
+        module = "hawserdb." + path.removesuffix(".py").replace("/", ".")
+        for node in ast.parse(source).body:
+            name = getattr(node, "name", None)
+            bases = [ast.unparse(base) for base in getattr(node, "bases", [])]
+            is_exception = any(base.endswith(("Error", "Exception", "Stopped")) for base in bases)
+            # Private modules have functions with the names of public ones, such as ``send``.
+            is_public = name in durable.__all__ and path in PUBLIC_DURABLE_FILES
+            if is_exception or is_public:
+                value = getattr(importlib.import_module(module), name)
+                assert (value.__module__, value.__qualname__) == (module, name)
+                assert pickle.loads(pickle.dumps(value)) is value
+                checked.add(name)
+    assert checked == {*durable.__all__, "Stopped", "Unwound"}
+
+
+def test_the_top_of_durable_has_only_public_modules_and_private_packages():
+    top = pathlib.Path(durable.__path__[0])
+    others = {"__init__.py", "__main__.py", "check.py", "stopped.py", "worker.py"}
+    found = {f"durable/{file.name}" for file in top.glob("*.py") if file.name not in others}
+    assert found == PUBLIC_DURABLE_FILES
+    assert all(package.parent.name[0] == "_" for package in top.glob("*/__init__.py"))

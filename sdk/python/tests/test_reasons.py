@@ -45,7 +45,7 @@ def test_a_program_may_ask_in_the_words_of_a_failure(db):
 
 
 def test_a_failure_does_not_depend_on_its_words(db, monkeypatch):
-    monkeypatch.setattr("hawserdb.durable.resume.failure_question", lambda _: "Once more?")
+    monkeypatch.setattr("hawserdb.durable._runner.resume.failure_question", lambda _: "Once more?")
     divisors = [1, 0]
     divides = durable.workflow(lambda run: run.step("divide", lambda: 1 / divisors.pop()))
     with pytest.raises(ZeroDivisionError):

@@ -439,7 +439,7 @@ def write(run):
 def crash(run):
     run.step("write", lambda: write(run))
 
-durable.claim.BEGIN_WINDOW = durable.journal.SHORT_ATTEMPT = 600 if os.environ["START"] == "unsaved" else 0
+durable._journal.claim.BEGIN_WINDOW = durable._journal.journal.SHORT_ATTEMPT = 600 if os.environ["START"] == "unsaved" else 0
 crash.run("crash")
 """
 

@@ -27,7 +27,7 @@ import pytest
 
 from hawserdb import Invalid, NotFound
 from hawserdb._codec.values import Values
-from hawserdb.durable.failure import pack_error, scrub, unpack_error
+from hawserdb.durable._journal.failure import pack_error, scrub, unpack_error
 
 
 class Size(str, enum.Enum):

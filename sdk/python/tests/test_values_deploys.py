@@ -16,7 +16,7 @@ from test_values import stored
 from hawserdb import Invalid
 from hawserdb._codec import digests as _digests
 from hawserdb._codec.values import Values
-from hawserdb.durable.failure import pack_error, unpack_error
+from hawserdb.durable._journal.failure import pack_error, unpack_error
 
 IMPORTS = """
 import datetime, enum, typing, uuid, pydantic, pydantic.dataclasses

@@ -27,7 +27,7 @@ from test_values import VALUES, stored
 
 from hawserdb import Invalid
 from hawserdb._codec.values import Values
-from hawserdb.durable.failure import pack_error, unpack_error
+from hawserdb.durable._journal.failure import pack_error, unpack_error
 
 
 def pack(value):

@@ -30,7 +30,7 @@ from scripted_agents import FRAMEWORKS, langchain_agent, openai_agent, pydantic_
 from wait import until
 
 from hawserdb import Invalid, durable
-from hawserdb.durable.policy import Policy
+from hawserdb.durable._driver.policy import Policy
 from hawserdb.durable.run import Stopped, current
 from hawserdb.openai import run_agent, run_agent_streamed
 from hawserdb.pydantic_ai import HawserDurability

@@ -20,7 +20,7 @@ from forking import FRAMEWORKS, new_process
 from outside import Outside, output, python
 
 from hawserdb import durable, testing
-from hawserdb.durable.journal import DIED
+from hawserdb.durable._journal.journal import DIED
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 CALLS = 6  # three model responses, two searches, and the tool call that needs approval

@@ -32,7 +32,7 @@ from pydantic_ai.capabilities import AbstractCapability, CompactionResult, Hooks
 from pydantic_ai.models.function import AgentInfo, FunctionModel
 
 from hawserdb import durable, testing
-from hawserdb.durable.policy import Policy
+from hawserdb.durable._driver.policy import Policy
 from hawserdb.pydantic_ai import HawserDurability
 
 EARLIER = [ModelRequest([UserPromptPart("Hello")]), ModelResponse([TextPart("Hi")])]

@@ -12,7 +12,7 @@ from runs import advance
 from test_chat import AGENTS, EXAMPLE, LOOP, TOOL
 
 from hawserdb import durable
-from hawserdb.durable import check
+from hawserdb.durable._commands import check
 from hawserdb.testing import plugin
 from hawserdb.testing.workflows import Kit
 

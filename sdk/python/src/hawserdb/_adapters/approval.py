@@ -28,7 +28,7 @@ from .._engine.journal import Record, has_outcome, name_of_question, short_diges
 from .._engine.labels import ANY, Branch, label_of
 from .._engine.questions import text_in_step
 from ..durable import AsyncRun, Run
-from ..durable.tasks import branch_of_caller
+from ..durable._concurrency.tasks import branch_of_caller
 from .old_texts import is_approval, names_call
 
 YES, NO = "yes", "no"

@@ -34,8 +34,8 @@ from .._codec.snapshot import SCALARS, Reader, Snapshot, application_packages
 from .._codec.values import Values, printable
 from .._engine import kinds
 from ..durable import AsyncRun, Run
-from ..durable.journal import untagged
-from ..durable.policy import Policy
+from ..durable._driver.policy import Policy
+from ..durable._journal.journal import untagged
 
 FORMAT = 3  # the first run format that ignores instructions and stops at a change that cannot be recorded
 ATTRIBUTION_BUDGET = 0.1  # seconds that a step may spend on snapshots that distinguish its changes from those of parallel steps

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from .._engine.journal import STREAMED
 from .._store.stream_writer import Halves, Output, encode_chunk, well_formed
-from ..durable import stream
-from ..durable.execution import inside
+from ..durable._driver import stream
+from ..durable._driver.execution import inside
 
 MAX_PIECE = 8 << 10  # characters of one chunk; JSON needs up to six bytes for a character
 

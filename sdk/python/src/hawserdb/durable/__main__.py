@@ -19,11 +19,12 @@ from .._base.errors import HawserError
 from .._base.monotonic import now
 from .._client.client import Hawser
 from .._leases.hold import TTL
-from . import check, control, inspection
-from .journal import PREFIX
-from .modules import load
-from .shutdown import SIGNAL_DELAY, Restarter, run_until_signal
-from .worker import GRACE, Worker
+from . import control, inspection
+from ._commands import check
+from ._commands.modules import load
+from ._commands.shutdown import SIGNAL_DELAY, Restarter, run_until_signal
+from ._journal.journal import PREFIX
+from ._worker.worker import GRACE, Worker
 
 PROGRESS = 2.0  # seconds between two progress lines
 STATES = ("open", "sleeping", "waiting", "failed", "cancelling", "cancelled", "done")

@@ -12,7 +12,7 @@ from typing import Any
 from .._client.aio import AsyncHawser, _call, _poll
 from .._client.client import Hawser
 from . import control, inspection
-from .futures import await_thread
+from ._concurrency.futures import await_thread
 from .inspection import RunStatus
 
 AnyHawser = Hawser | AsyncHawser | None
@@ -49,7 +49,11 @@ async def result_async(id: str, *, timeout: float | None = None, hawser: AnyHaws
 
 
 async def answer_async(
-    id: str, value: Any, *, question: str = "", hawser: AnyHawser = None  # noqa: A002
+    id: str,
+    value: Any,
+    *,
+    question: str = "",
+    hawser: AnyHawser = None,  # noqa: A002
 ) -> None:  # noqa: A002, RUF100
     """Answer one question of a run. See :func:`durable.answer` for parameters and errors."""
     await await_thread(

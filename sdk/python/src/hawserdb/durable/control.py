@@ -23,8 +23,8 @@ from .._engine.journal import only
 from .._leases.hold import TTL, Hold
 from .._store.agent import Agent, Owned
 from . import inspection
-from .claim import MIN_PAUSE, log
-from .journal import (
+from ._journal.claim import MIN_PAUSE, log
+from ._journal.journal import (
     CANCELLED,
     CANCELLING,
     CLEANED,
@@ -43,9 +43,9 @@ from .journal import (
     labels_of,
     values_of,
 )
+from ._journal.pages import steps_in
+from ._journal.records import encode
 from .limit import limit_labels
-from .pages import steps_in
-from .records import encode
 
 ABOVE_OWNERS = (
     2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1

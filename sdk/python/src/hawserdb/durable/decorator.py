@@ -19,14 +19,15 @@ from .._base.names import program_of
 from .._base.signatures import signature_of
 from .._engine.journal import short_digest
 from .._engine.operation import Origin, Spelling
-from . import branching, functions
-from .branching import active_run
-from .claim import log
-from .execution import inside, setting
-from .policy import PAUSE, Policy
+from ._asyncio import branching
+from ._asyncio.branching import active_run
+from ._driver.execution import inside, setting
+from ._driver.policy import PAUSE, Policy
+from ._driver.steps import StepCall, flatten
+from ._journal import functions
+from ._journal.claim import log
+from ._journal.traits import SIMPLE, closure_of, digests_of, items_of
 from .run import Run
-from .steps import StepCall, flatten
-from .traits import SIMPLE, closure_of, digests_of, items_of
 
 P = ParamSpec("P")
 T = TypeVar("T")

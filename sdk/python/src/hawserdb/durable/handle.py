@@ -14,8 +14,8 @@ from .._client.aio import AsyncAgent, AsyncStreamReader
 from .._client.client import Hawser
 from .._store.streams import URL_TTL, StreamReader, StreamURL
 from . import aio, control, inspection
+from ._journal.journal import agent_of
 from .inspection import RunStatus
-from .journal import agent_of
 
 if TYPE_CHECKING:
     from typing_extensions import Self

@@ -24,8 +24,8 @@ from .._engine.journal import has_outcome
 from .._leases.hold import LOG_WAIT_AFTER
 from .._store.agent import Agent
 from .._tasks.waits import block
-from .claim import log
-from .journal import (
+from ._journal.claim import log
+from ._journal.journal import (
     CANCELLED,
     CANCELLING,
     DONE,
@@ -41,10 +41,10 @@ from .journal import (
     display_name,
     wake_of,
 )
-from .pages import steps_in
-from .running import has_running_steps
-from .wait import newest as newest
-from .wait import wait_for
+from ._journal.pages import steps_in
+from ._journal.running import has_running_steps
+from ._journal.wait import newest as newest
+from ._journal.wait import wait_for
 
 
 class RunFailed(HawserError):
@@ -182,7 +182,11 @@ def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = Non
 
 
 async def await_result(
-    id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool  # noqa: A002
+    id: str,
+    timeout: float | None,
+    hawser: Hawser | None,
+    *,
+    waits_for_again: bool,  # noqa: A002
 ) -> Any:  # noqa: A002, RUF100
     """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):

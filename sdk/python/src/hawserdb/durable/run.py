@@ -25,16 +25,16 @@ from .._engine.labels import UNNUMBERED
 from .._engine.operation import Deadline, Kind
 from .._engine.questions import text_in_step
 from .._engine.scope import RECEIVE, SLEEP
-from . import announce, stream
-from .async_steps import AsyncStep, Scheduler
-from .callee import Callee
-from .children import ChildCall, ChildStart, ChildWait
-from .claim import log
-from .execution import Execution, previous
-from .policy import PAUSE, Policy
-from .steps import Step, StepCall, flatten
+from ._asyncio.async_steps import AsyncStep, Scheduler
+from ._concurrency.tasks import branch_of_caller
+from ._driver import announce, stream
+from ._driver.callee import Callee
+from ._driver.children import ChildCall, ChildStart, ChildWait
+from ._driver.execution import Execution, previous
+from ._driver.policy import PAUSE, Policy
+from ._driver.steps import Step, StepCall, flatten
+from ._journal.claim import log
 from .stopped import Stopped, Unwound
-from .tasks import branch_of_caller
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVarTuple, Unpack  # type checkers bundle this module

@@ -35,17 +35,16 @@ from .._tasks.calls import in_thread
 from .._tasks.waits import block
 from .._transport.clock import POLL
 from .._workers.queue import LISTEN, NO_LIMIT, Grant
-from . import branching, functions
-from .admission import admit
-from .aio import AnyHawser, sync_client
-from .callee import Callee
-from .claim import log
-from .control import propagate_cancellation, save_if_unowned
-from .execution import Clock, Execution
-from .futures import await_thread, fire
-from .handle import AsyncRunHandle, RunHandle
-from .inspection import RunCancelled, await_result
-from .journal import (
+from ._asyncio import branching
+from ._asyncio.loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
+from ._asyncio.main_loop import MainLoopCall, is_main_thread
+from ._concurrency.futures import await_thread, fire
+from ._driver.callee import Callee
+from ._driver.execution import Clock, Execution
+from ._driver.policy import PAUSE
+from ._journal import functions
+from ._journal.claim import log
+from ._journal.journal import (
     CANCELLED,
     DONE,
     FORMAT,
@@ -64,17 +63,19 @@ from .journal import (
     values_of,
     wake_of,
 )
+from ._journal.wait import wait_for
+from ._runner.admission import admit
+from ._runner.queued import ChildClaims, await_message
+from ._runner.resume import resume
+from ._series.schedule import EPOCH
+from ._series.series import Series
+from .aio import AnyHawser, sync_client
+from .control import propagate_cancellation, save_if_unowned
+from .handle import AsyncRunHandle, RunHandle
+from .inspection import RunCancelled, await_result
 from .limit import DEFINED, Limit, limit_labels
-from .loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
-from .main_loop import MainLoopCall, is_main_thread
-from .policy import PAUSE
-from .queued import ChildClaims, await_message
-from .resume import resume
 from .run import AsyncRun, Run
-from .schedule import EPOCH
-from .series import Series
 from .stopped import Stopped
-from .wait import wait_for
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -159,7 +160,11 @@ class WorkflowFunction(Callee[P, R]):
     @overload
     def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> RunHandle[R]: ...
     def start(
-        self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any  # noqa: A002
+        self,
+        id: str,
+        *args: Any,
+        hawser: Hawser | None = None,
+        **kwargs: Any,  # noqa: A002
     ) -> RunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
         """Start a run, and return at once. A worker executes it: ``python -m hawserdb.durable work MODULE``.
 
@@ -288,7 +293,11 @@ class WorkflowFunction(Callee[P, R]):
         self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any
     ) -> AsyncRunHandle[R]: ...
     async def start_async(
-        self, id: str, *args: Any, hawser: AnyHawser = None, **kwargs: Any  # noqa: A002
+        self,
+        id: str,
+        *args: Any,
+        hawser: AnyHawser = None,
+        **kwargs: Any,  # noqa: A002
     ) -> AsyncRunHandle[R]:  # type: ignore[misc]  # noqa: A002, RUF100
         """Start a run, and return a handle to it. See :meth:`durable.WorkflowFunction.start` for parameters and errors."""
         await _call(functools.partial(self.start, id, *args, hawser=sync_client(hawser), **kwargs))
@@ -518,7 +527,11 @@ class WorkflowFunction(Callee[P, R]):
         return cast("R", block(await_result(id, timeout, hawser, waits_for_again=timeout is None)))
 
     async def result_async(
-        self, id: str, *, timeout: float | None = None, hawser: AnyHawser = None  # noqa: A002
+        self,
+        id: str,
+        *,
+        timeout: float | None = None,
+        hawser: AnyHawser = None,  # noqa: A002
     ) -> R:  # noqa: A002, RUF100
         """Wait until a run is done, and return its result. See :meth:`durable.WorkflowFunction.result`."""
         return cast(

@@ -22,8 +22,8 @@ from .._adapters.text_stream import StepText
 from .._base.extra import extra
 from .._codec import state as _state
 from ..durable import AsyncRun, Run
-from ..durable.execution import inside, setting
-from ..durable.policy import Policy
+from ..durable._driver.execution import inside, setting
+from ..durable._driver.policy import Policy
 
 with extra("langchain"):
     import langchain as _  # noqa: F401  # a missing framework needs other advice than an unsupported release

@@ -18,7 +18,7 @@ from pydantic import TypeAdapter
 
 from .._adapters.context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
-from ..durable.policy import Policy
+from ..durable._driver.policy import Policy
 from . import compat
 from .approvals import Overrides
 from .stream import collect, write_text
@@ -123,7 +123,10 @@ def recorded_model(steps: Steps, model: Model) -> Model:
     """Return a copy of a model that records its responses as steps."""
 
     async def get_response(
-        system_instructions: str | None, input: Any, *args: Any, **kwargs: Any  # noqa: A002
+        system_instructions: str | None,
+        input: Any,
+        *args: Any,
+        **kwargs: Any,  # noqa: A002
     ) -> ModelResponse:  # noqa: A002, RUF100
         async def ask(*_: Any) -> Any:
             if steps.stream:
@@ -148,7 +151,10 @@ def recorded_model(steps: Steps, model: Model) -> Model:
         return answer
 
     async def stream_response(
-        system_instructions: str | None, input: Any, *args: Any, **kwargs: Any  # noqa: A002
+        system_instructions: str | None,
+        input: Any,
+        *args: Any,
+        **kwargs: Any,  # noqa: A002
     ) -> AsyncIterator[Any]:  # noqa: A002, RUF100
         live: asyncio.Queue[Any] = (
             asyncio.Queue()

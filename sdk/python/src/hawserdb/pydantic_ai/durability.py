@@ -44,7 +44,7 @@ from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
 
 from .._adapters.approval import Approvals, Recorded, ToolCall
 from ..durable import AsyncRun
-from ..durable.failure import unpack_error
+from ..durable._journal.failure import unpack_error
 from ..durable.run import current
 from . import compat
 from .changes import Changes, note, replay

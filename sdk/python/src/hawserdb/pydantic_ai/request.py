@@ -19,7 +19,7 @@ from pydantic_ai import ModelMessage, ModelResponse, RunContext, SkipModelReques
 from .._adapters.approval import Approvals
 from .._adapters.context import ignores_instructions
 from .._adapters.text_stream import StepText
-from ..durable.policy import Policy
+from ..durable._driver.policy import Policy
 from . import compat
 from .changes import Changes, History, replay, stable_parts, without_instructions
 from .order import asked_last, result_ids, sort_results

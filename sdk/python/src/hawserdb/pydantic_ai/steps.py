@@ -17,8 +17,8 @@ from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
 from .._adapters.context import TrackedStep
 from .._adapters.text_stream import StepText
 from ..durable import AsyncRun
-from ..durable.failure import pack_error, unpack_error
-from ..durable.policy import Policy
+from ..durable._driver.policy import Policy
+from ..durable._journal.failure import pack_error, unpack_error
 from . import compat
 
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler

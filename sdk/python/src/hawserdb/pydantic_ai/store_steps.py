@@ -13,8 +13,8 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from ..durable import AsyncRun
-from ..durable.execution import inside, setting
-from ..durable.policy import Policy
+from ..durable._driver.execution import inside, setting
+from ..durable._driver.policy import Policy
 from ..durable.run import current
 
 FORMAT = 4  # the first run format with these steps

@@ -12,8 +12,8 @@ from .._engine import commands, events
 from .._engine.journal import has_outcome
 from .._engine.operation import Kind
 from .._engine.scope import Scope, Step
-from ..durable.execution import CLEANUP, Execution
-from ..durable.replay import Commands
+from ..durable._driver.execution import CLEANUP, Execution
+from ..durable._driver.replay import Commands
 from ..durable.stopped import Stopped
 
 Reached = dict[str, list[tuple[str, str]]]

@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from .._client.client import Hawser
 from .._tasks.calls import in_thread
 from .._workers.queue import RATE
-from ..durable.execution import SHORT, TICK, Execution
-from ..durable.pauses import Pause
-from ..durable.resume import BODY_RETRY
-from ..durable.worker import Worker
+from ..durable._driver.execution import SHORT, TICK, Execution
+from ..durable._driver.pauses import Pause
+from ..durable._runner.resume import BODY_RETRY
+from ..durable._worker.worker import Worker
 from ..durable.workflow import AnyWorkflow
 from ._replays import ForcedReplay
 

@@ -19,9 +19,9 @@ from .._base.wake import WAKE
 from .._client.client import Hawser
 from .._workers.queue import TOPIC
 from ..durable import inspection
-from ..durable.branch_labels import ambiguity_listeners
+from ..durable._driver.branch_labels import ambiguity_listeners
+from ..durable._journal.journal import PREFIX, WORKFLOW, wake_of
 from ..durable.handle import AsyncRunHandle, RunHandle
-from ..durable.journal import PREFIX, WORKFLOW, wake_of
 from ..durable.workflow import AnyWorkflow, WorkflowFunction
 from ._worker import KitWorker
 

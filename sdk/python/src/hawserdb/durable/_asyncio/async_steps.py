@@ -1,0 +1,378 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Steps of coroutine workflows, whose callers asyncio can cancel.
+
+A replay has to take the path that the workflow took, so the journal records what the workflow saw:
+
+- Outcomes are delivered one at a time, and the workflow reacts to each before it gets the next. The
+  journal keeps the order of delivery. An outcome is marked ``unseen`` until it is delivered.
+- A step whose caller is cancelled is marked ``cancelled``, with the age of its scope in seconds. In a
+  replay the step waits until its caller is cancelled again. If that does not happen, it asks a person.
+- The timers of the workflow fire at their recorded times; see :mod:`.timers`.
+- A timer can still fire early, as on the loop of an application. So a recorded step defers a
+  cancellation until its turn, and then returns the outcome if the workflow had seen it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextlib
+import inspect
+import weakref
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+from ..._client.aio import _call
+from ..._engine import commands, events
+from ..._engine.operation import Kind
+from ..._engine.scope import Scope
+from ..._engine.step import is_seen
+from ..._tasks.calls import in_thread
+from .._concurrency.futures import fire, wait_for_future
+from .._driver.execution import TICK, Execution, inside, setting
+from .._driver.idle import SETTLE_ITERATIONS, IdleReporter
+from .._driver.mailbox import MESSAGES, Wait
+from .._driver.steps import Ended, Step, StepCall
+from ..stopped import Unwound
+from .shared_loop import current_tenant
+
+T = TypeVar("T")
+
+
+class Scheduler:
+    """The steps that one execution runs on one event loop."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.execution = execution
+        self.working: dict[asyncio.Task[None], AsyncStep] = {}
+        self.undelivered: dict[
+            str, None
+        ] = {}  # steps whose outcome this execution has recorded, in order
+        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = (
+            weakref.WeakSet()
+        )  # tasks whose cancellation was deferred
+        self._queue: collections.deque[Future[None]] = (
+            collections.deque()
+        )  # waiters for delivery; the first has its turn
+        self._receiver: asyncio.Task[Any] | None = (
+            None  # the task that received the latest delivery
+        )
+        self._reporters: dict[Scope, IdleReporter] = {}
+
+    def report_idle(self, scope: Scope) -> None:
+        """If the engine holds steps of a scope, notify it when the workflow has reacted to the last event."""
+        if not scope.held:
+            self._reporters.pop(scope, None)
+            return
+        if scope not in self._reporters:
+            self._reporters[scope] = IdleReporter(self.execution, scope)
+        self._reporters[scope].restart()
+
+    async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
+        """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
+        if (
+            self._receiver
+            and self._receiver is asyncio.current_task()
+            and len(self.execution.running) == 1
+        ):
+            self._remove(self._queue[0])  # no other branch can react
+        self._queue.append(ticket := Future[None]())
+        try:
+            while self._queue[0] is not ticket:
+                await wait(ticket, None)
+        except BaseException:
+            self._remove(ticket)
+            raise
+        self._receiver = asyncio.current_task()
+        self._settle(ticket, SETTLE_ITERATIONS)
+
+    def _settle(self, ticket: Future[None], iterations: int) -> None:
+        if self._queue and self._queue[0] is ticket:
+            if iterations:
+                asyncio.get_running_loop().call_soon(self._settle, ticket, iterations - 1)
+            else:
+                self._remove(ticket)
+
+    def _remove(self, ticket: Future[None]) -> None:
+        if ticket is self._queue[0]:
+            self._receiver = None
+        self._queue.remove(ticket)
+        if self._queue:
+            fire(self._queue[0])
+
+    def record_cancellations(self) -> None:
+        """Record the cancellations that the workflow has requested, and that asyncio has not delivered yet."""
+        for step in list(self.working.values()):
+            if step.waiter and step.waiter.cancelled():
+                step.cancel()
+
+    async def drain(self) -> None:
+        """Wait until the running steps are recorded. If another process has the run, cancel those that it will repeat."""
+        execution = self.execution
+        while self.working:
+            if execution.journal.claim.over.done() and not execution.is_abandoned:
+                for task, step in self.working.items():
+                    if step.is_interruptible():
+                        task.cancel()
+            with setting(current_tenant, None):  # the timeout is not a timer of the workflow
+                await asyncio.wait(self.working, timeout=TICK)
+
+
+class AsyncStep(Step):
+    """A step of a workflow that is a coroutine."""
+
+    _is_async = True
+
+    def __init__(self, scheduler: Scheduler, call: StepCall) -> None:
+        self._scheduler = scheduler
+        super().__init__(scheduler.execution, call)
+        self._parent = inside.get() if self._outer else None
+        self.waiter: asyncio.Future[None] | None = (
+            None  # the future that the caller awaits while the step runs
+        )
+        self._call_task: asyncio.Task[Ended] | None = None
+        self._is_on_thread = False
+        self._defers = False  # whether the step defers a cancellation
+        self._deferred: asyncio.CancelledError | None = None
+
+    async def perform(self) -> Any:
+        """Return the recorded value, or raise the recorded error. Call the function first if there is no outcome."""
+        task, caller, tasks = None, asyncio.current_task(), self._execution.tasks
+        tasks.enter(caller)
+        if not self._outer:
+            self._execution.timers.note_operation(self._state.op.previous)
+        try:
+            if await self._admit_in_order():
+                task = asyncio.ensure_future(self.work())
+                tasks.enter(task)
+                self._scheduler.working[task] = self
+                task.add_done_callback(self._forget)
+                self.waiter = asyncio.shield(
+                    task
+                )  # the task records how the step ends, even if the caller is cancelled
+                await self.waiter
+            await self._deliver()
+        except Unwound:
+            await self._scheduler.await_delivery(
+                self._wait
+            )  # other branches register their cleanup first
+            raise
+        except asyncio.CancelledError as error:
+            self.cancel()
+            if "cancelled" in self._state.record:
+                self._execution.note_error(self.key, error)
+            raise
+        finally:
+            tasks.leave(caller)
+            if self.key in self._scheduler.undelivered:
+                self._journal.apply_order()
+                del self._scheduler.undelivered[self.key]
+            if task and not task.done():
+                task.add_done_callback(lambda _: self.leave())
+            else:
+                self.leave()
+        return self.outcome()
+
+    def _forget(self, task: asyncio.Task[None]) -> None:
+        del self._scheduler.working[task]
+        task.cancelled() or task.exception()  # the caller may be gone
+
+    def leave(self) -> None:
+        """Record that the step no longer runs."""
+        super().leave()
+        self._scheduler.report_idle(self._scope)
+
+    async def _admit_in_order(self) -> bool:
+        self._defers = "cancelled" in self._state.record or is_seen(self._state)
+        if not self._defers and self._has_deferred_cancellation():
+            raise asyncio.CancelledError
+        is_to_call = await self.admit()
+        if is_to_call:
+            self._defers = False
+            if self._deferred:
+                raise self._deferred
+        return is_to_call
+
+    async def _await_command(self, woken: Future[None]) -> None:
+        self._scheduler.report_idle(self._scope)
+        is_timed = self._state.record.keys() & {
+            "cancelled",
+            "at",
+        }  # the timers around the caller determine its end
+        if self._command is None:
+            with contextlib.nullcontext() if is_timed else self._execution.timers.paused():
+                await self._wait(woken, None)
+
+    async def _execute(self, command: commands.Command) -> events.Event | None:
+        match command:
+            case commands.AdvanceTimers():
+                self._defers = True
+                await self._advance_clock(command.moment)
+            case commands.ExpectCancel():
+                self._defers = False
+                if self._deferred or self._has_deferred_cancellation():
+                    raise self._deferred or asyncio.CancelledError
+            case _:
+                return await super()._execute(command)
+        return None
+
+    async def _advance_clock(self, moment: float) -> None:
+        """Advance the run's clock, and let the workflow react to each recorded timer on the way."""
+        while self._execution.timers.advance(moment):
+            await self._settle()
+
+    async def _settle(self) -> None:
+        for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two loop iterations
+            await self._wait(Future(), 0)
+
+    async def _pause(self, due: float, wait: Wait | None = None) -> None:
+        if not self._outer:
+            await self._settle()  # the other side of a race sets its timer
+            self._execution.timers.note_pause()
+            await self._idle(0, Future())
+        await super()._pause(due, wait)
+
+    async def _idle(self, seconds: float | None, until: Future[None]) -> None:
+        timers = self._execution.timers
+        if not self._outer and (
+            moment := timers.resume(self._execution.clock())
+        ):  # after a suspension, or skipped time
+            await self._advance_clock(moment)
+        await self._wait(until, seconds)
+        settled = 0
+        while not self._outer and timers.fired != settled:
+            settled = timers.fired
+            await (
+                self._settle()
+            )  # a fired timer wakes no suspended run, so the workflow must react to it first
+
+    def _blocks_other_branches(self) -> bool:
+        return False
+
+    async def _check(self, *, is_interrupted: bool = False) -> None:
+        if self._execution.draining.done() and not self._outer and not self.waiter:
+            self._defers = True  # a timeout must not count the time for which the shutdown holds this step back
+        await super()._check(is_interrupted=is_interrupted)
+
+    def _has_deferred_cancellation(self) -> bool:
+        """Report, once, whether an earlier step has deferred a cancellation of the caller that is still in force."""
+        task: Any = asyncio.current_task()
+        if task not in self._scheduler.deferred:
+            return False
+        self._scheduler.deferred.remove(task)
+        return (
+            not hasattr(task, "cancelling") or task.cancelling() > 0
+        )  # Python 3.10 cannot withdraw a cancellation
+
+    async def _deliver(self) -> None:
+        """Wait until the workflow may see the outcome, and record that it has."""
+        await self._scheduler.await_delivery(self._wait)
+        if self._call.kind is Kind.RECEIVE and self._execution.has_ended:
+            self._execution.stop()  # the workflow cannot react to the message, which therefore stays unseen
+        self._execution.timers.note_delivery()
+        if self._deferred and (task := asyncio.current_task()):
+            self._scheduler.deferred.add(task)
+        stamp, is_new = self._stamp(), self._state.is_undelivered and self._state.moves_to_end
+        with self._journal.changing:
+            past = (
+                self._execution.timers.take_past()
+                if stamp and is_new and self._journal.format >= 3
+                else {}
+            )
+            self._feed(events.Seen(stamp | past))
+            if is_new:
+                del self._scheduler.undelivered[self.key]
+                self._journal.keep_last(self._scheduler.undelivered)
+
+    def _stamp(self) -> dict[str, float]:
+        return {} if self._outer else self._execution.timers.stamp()
+
+    async def _save(self, command: commands.Save) -> None:
+        if self._state.is_undelivered and not self._is_cancelled:
+            self._scheduler.undelivered[self.key] = None
+        await super()._save(command)
+
+    def cancel(self) -> None:
+        """Record that the program has cancelled the caller, and stop the call if that is safe."""
+        execution = self._execution
+        if self._is_cancelled or execution.has_raised_stopped or self._journal.claim.over.done():
+            return  # the end of an execution cancels its branches, but lets their steps finish
+        is_recorded, child = not (self._parent and self._parent.is_over), self._call.child
+        if (
+            execution.is_caller_leaving()
+        ):  # as at Ctrl-C: the next execution continues the step, and keeps its child
+            execution.is_stopped, is_recorded, child = True, False, None
+        with self._journal.changing:
+            self._feed(
+                events.Cancelled(
+                    self._stamp(), is_recorded, cancels_child=bool(child and child.cancels_child)
+                )
+            )
+            if self._call.kind is Kind.RECEIVE:
+                execution.mailbox.wake(MESSAGES)  # its message may be back in the inbox
+        self.interrupt()
+        if self._call_task and self._attempt and self.is_interruptible():
+            self._attempt.is_over = True
+            self._call_task.cancel()
+
+    def is_interruptible(self) -> bool:
+        """Report whether the call may be cancelled. A thread cannot be stopped, and a step with ``once`` needs its outcome."""
+        return not (self.policy.once or self._is_on_thread)
+
+    async def _invoke(self) -> Ended | Future[Ended] | None:
+        late: Future[Ended] = Future()
+        task = self._call_task = asyncio.ensure_future(self._await_call(late))
+        try:
+            await asyncio.wait([task], timeout=self._timeout)
+        finally:
+            task.cancel()
+        if not task.done():
+            return late
+        was_stopped = self._is_cancelled and (
+            task.cancelled() or not isinstance(task.result()[1], Exception | None)
+        )
+        return None if was_stopped and not self.policy.once else task.result()
+
+    async def _await_call(self, late: Future[Ended]) -> Ended:
+        """Await the function. If it runs on a thread that may time out, ``late`` receives its outcome."""
+        ended = (
+            self._plain_call()
+            if inspect.iscoroutinefunction(self._call.function)
+            else await self._call_on_thread(late)
+        )
+        if not inspect.isawaitable(ended[0]):
+            return ended
+        if self._is_cancelled and self.is_interruptible() and inspect.iscoroutine(ended[0]):
+            ended[0].close()
+            raise asyncio.CancelledError
+        self._note_branch()
+        try:
+            return await ended[0], None
+        except BaseException as error:
+            return None, error
+
+    async def _call_on_thread(self, late: Future[Ended]) -> Ended:
+        self._is_on_thread = True
+        try:
+            if self._timeout is None:
+                return await asyncio.to_thread(self._plain_call)
+            thread: Future[Ended] = in_thread(self._plain_call)
+            thread.add_done_callback(lambda done: late.set_result(done.result()))
+            await self._wait(thread, None)
+            return thread.result()
+        finally:
+            self._is_on_thread = False
+
+    async def _wait(self, future: Future[Any], seconds: float | None) -> None:
+        try:
+            await wait_for_future(future, seconds)
+        except asyncio.CancelledError as error:
+            if not self._defers or self._execution.closed.done() or self._journal.claim.over.done():
+                raise
+            self._deferred = error
+
+    async def _block(self, function: Callable[[], T]) -> T:
+        return await _call(function)

@@ -1,0 +1,108 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Announces the questions of a workflow, and their answers, in the run's output stream.
+
+Each announcement is a step of the stream, so the node resets an announcement that a crash repeats. The field "announced"
+of the journal maps the id of each question to the last announcement that the node has confirmed.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ..._base.errors import Invalid, TooLarge
+from ..._engine.journal import is_answered, name_of_question
+from ..._store.stream_writer import Output, encode_chunk
+from .._journal.claim import log
+from .._journal.journal import ANNOUNCED
+from .execution import Execution
+from .stream import stream_of
+
+UNCONFIRMED, QUESTION, ANSWER = "unconfirmed", "question", "answer"
+MAX_TEXT = 4000  # characters of a question in an incomplete announcement
+
+
+def reached(execution: Execution, question: str, data: Any, choices: list[Any]) -> None:
+    """Note a question that the workflow has reached. If it has an answer, announce that before the next step's output."""
+    journal, question_id = execution.journal, _id_of(question)
+    with journal.changing:
+        if _progress(execution, question_id) == UNCONFIRMED:
+            execution.unannounced[question_id] = _encode(
+                execution, QUESTION, question, choices=choices, data=data
+            )
+        if is_answered(journal, question):
+            _announce(execution, question)
+
+
+def settle(execution: Execution) -> None:
+    """Queue the remaining announcements of an execution that has ended, and reset those of withdrawn questions."""
+    journal = execution.journal
+    if not (execution.unannounced or ANNOUNCED in journal.about):
+        return
+    questions = {_id_of(question): question for question in journal.questions}
+    withdrawn = {
+        question_id
+        for question_id in journal.about.get(ANNOUNCED, {})
+        if question_id
+        not in questions  # or a crash may have left its chunk, and the new code does not reach it
+        or (
+            _progress(execution, question_id) == UNCONFIRMED
+            and is_answered(journal, questions[question_id])
+        )
+    }
+    if changed := sorted(withdrawn | execution.unannounced.keys()):
+        for question_id in changed:
+            journal.note_announced(question_id, UNCONFIRMED)
+        journal.save()  # a reader may answer as soon as it sees a question
+    stream = stream_of(journal)
+    with journal.changing:
+        for question_id in withdrawn:
+            Output(stream.writer, f"({ANSWER} {question_id})").reset()
+            (output := Output(stream.writer, f"({QUESTION} {question_id})")).reset()
+            stream.announcing.append((output, question_id, ""))
+        for question in questions.values():
+            _announce(execution, question)
+
+
+def _id_of(question: str) -> str:
+    return name_of_question(question).removeprefix("? ")
+
+
+def _progress(execution: Execution, question_id: str) -> str:
+    """Return the last announcement of a question that is stored or queued."""
+    queued = [
+        kind for _, other, kind in stream_of(execution.journal).announcing if other == question_id
+    ]
+    return (
+        queued[-1]
+        if queued
+        else str(execution.journal.about.get(ANNOUNCED, {}).get(question_id, UNCONFIRMED))
+    )
+
+
+def _announce(execution: Execution, question: str) -> None:
+    """Queue the announcements that a question lacks. The caller holds the journal's lock."""
+    journal, question_id, stream = execution.journal, _id_of(question), stream_of(execution.journal)
+
+    def queue(kind: str, chunk: bytes) -> None:
+        (output := Output(stream.writer, f"({kind} {question_id})")).add(chunk)
+        stream.announcing.append((output, question_id, kind))
+
+    if chunk := execution.unannounced.pop(question_id, None):
+        queue(QUESTION, chunk)
+    if is_answered(journal, question) and _progress(execution, question_id) == QUESTION:
+        queue(
+            ANSWER,
+            _encode(execution, ANSWER, question, answer=journal.questions[question]["answer"]),
+        )
+
+
+def _encode(execution: Execution, kind: str, question: str, **fields: Any) -> bytes:
+    """Return a chunk. A model or a person supplies its fields, so a field that cannot be streamed must not fail the run."""
+    head = {"type": kind, "id": _id_of(question), "question": question}
+    try:
+        return encode_chunk(head | fields)
+    except (Invalid, TooLarge) as error:
+        log.warning("run %r streams an incomplete %s: %s", execution.id, kind, error)
+        return encode_chunk({**head, "question": question[:MAX_TEXT], "incomplete": True})

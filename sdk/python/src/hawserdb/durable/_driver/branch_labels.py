@@ -1,0 +1,113 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Gives the tasks and threads of one scope labels that are the same in every replay."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import functools
+import itertools
+import threading
+import weakref
+from collections.abc import Callable, Hashable
+
+from ..._engine.journal import short_digest
+from ..._engine.labels import MAIN, UNNUMBERED
+from .._journal.claim import log
+from .._journal.functions import place_of_caller
+
+ambiguity_listeners: set[Callable[[str], object]] = set()
+"""Called with the text of each warning about equal calls in unnumbered branches."""
+
+
+def task_or_thread() -> object:
+    """Return the current task, or else the current thread."""
+    loop = asyncio._get_running_loop()
+    return (loop and asyncio.current_task(loop)) or threading.current_thread()
+
+
+class BranchLabels:
+    """The labels of one scope in one execution.
+
+    A label has a group and a position. The group is a digest of the parent's label and of the name of the branch's function.
+    The position counts the branches that the parent has started with that function, so other tasks do not shift it.
+    """
+
+    def __init__(self) -> None:
+        self.by_caller: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
+        """The label of each task and thread that has a position."""
+        self.unordered: dict[object, str] = {}
+        """The labels that override those of tasks and threads, while these handle items that arrive in any order."""
+        self.ended: set[str] = set()
+        """The labels of the branches that have ended."""
+        self._parents: dict[str, str] = {}  # the label of the parent of each group
+        self._sizes: collections.Counter[str] = collections.Counter()  # by group
+        self._running = {MAIN}
+        self._unnumbered: weakref.WeakKeyDictionary[object, str] = weakref.WeakKeyDictionary()
+        self._serials = itertools.count()
+        self._first_callers: dict[
+            Hashable, str
+        ] = {}  # by the identity of each call in an unnumbered branch
+
+    def __contains__(self, label: object) -> bool:
+        """Report whether the program has started a branch, and the branch has not ended."""
+        return label in self._running
+
+    def begin(self, parent: str, function: str) -> str:
+        """Return the label for a branch that the caller starts."""
+        group = _group_of(parent, function)
+        label = f"{group}.{self._sizes[group]}"
+        self._sizes[group] += 1
+        self._parents[group] = parent
+        self._running.add(label)
+        return label
+
+    def end(self, label: str) -> None:
+        """Record that a branch has ended."""
+        self._running.discard(label)
+        self.ended.add(label)
+
+    def new_unnumbered(self) -> str:
+        """Return the label for a branch without a position."""
+        return f"{UNNUMBERED}{next(self._serials)}"
+
+    def of_caller(self, *, is_side: bool) -> str:
+        """Return the label of the caller, which ``is_side`` unless it is the scope's own task or thread."""
+        caller = task_or_thread()
+        if caller in self.unordered or not is_side:
+            return self.unordered.get(caller, MAIN)
+        if caller in self.by_caller:
+            return self.by_caller[caller]
+        return self._unnumbered.setdefault(caller, self.new_unnumbered())
+
+    def lineage(self, label: str) -> set[str]:
+        """Return a label, and the known labels of the branches that have started its branch."""
+        found = {label, MAIN}
+        while (label := self._parents.get(label.partition(".")[0], MAIN)) not in found:
+            found.add(label)
+        return found
+
+    def check_unnumbered_call(self, name: str, identity: Hashable, label: str) -> None:
+        """Warn if another unnumbered branch has made an equal call."""
+        if self._first_callers.setdefault(identity, label) == label:
+            return
+        text = (
+            f"{place_of_caller()}: parallel branches make equal calls of {name!r}, and a replay cannot tell these branches apart; "
+            "give each call its own key, with run.step(key, ...), @durable.step(key=...) or another argument, or start "
+            "one branch for each item of a list, with asyncio.gather, a task group, asyncio.as_completed or a ThreadPoolExecutor"
+        )
+        _warn_once(text)
+        for listener in ambiguity_listeners.copy():
+            listener(text)
+
+
+@functools.lru_cache(maxsize=1000)
+def _group_of(parent: str, function: str) -> str:
+    return short_digest(f"{parent} {function}")
+
+
+@functools.lru_cache(maxsize=1000)
+def _warn_once(text: str) -> None:
+    log.warning("%s", text)

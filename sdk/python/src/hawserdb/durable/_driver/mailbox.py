@@ -1,0 +1,282 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The inbox of a run, and the steps that wait for it.
+
+An inbox holds the program's messages and the notices of children. Any unread message makes a listening run due, so
+the run moves all messages into its state, with the save that consumes them. These keys of the state belong to it:
+
+    inbox       the messages that the workflow has not received yet, as recorded values with their times of arrival
+    children    the number of notices from each child that may still be active
+    called_at   when the newest child was started
+    polled_at   when the run last polled its children; a deleted child sends no notice
+    waits       what a suspended run waits for: its sources with their counts, and the time of its first timer
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import math
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from concurrent.futures import Future
+from typing import Any
+
+from ..._base.errors import HawserError, NotFound
+from ..._base.monotonic import now
+from ..._engine import kinds
+from ..._store.message import Message
+from ..._transport.http import Interrupt
+from .._concurrency.futures import fire
+from .._concurrency.timers import end_suspension
+from .._journal.claim import MAX_PAUSE, log
+from .._journal.journal import (
+    CANCELLED,
+    DONE,
+    FORMAT,
+    NOTICE,
+    OPEN,
+    SLEEPING,
+    STATUS,
+    TYPED,
+    WAITING,
+    Journal,
+    agent_of,
+    values_of,
+)
+
+MESSAGES = ""  # the source of the program's messages; other sources are the ids of children
+FORGOTTEN, UNSEEN = -1, -2  # differ from every count of notices
+MAX_CONSUMED = 100  # messages that one save can consume
+MIN_POLL, MAX_POLL = (
+    10.0,
+    900.0,
+)  # seconds between two polls of the children; a quarter of the newest child's age
+POLL_PER_CHILD = 0.1  # min seconds between two polls, for each awaited child
+LISTEN_TIMEOUT = 5.0  # seconds for which one request waits for messages
+SKEW = 1.0  # seconds by which the cluster may wake a run early
+
+
+class Wait:
+    """A step's wait for a source."""
+
+    def __init__(self, mailbox: Mailbox, source: str) -> None:
+        self.mailbox, self.source = mailbox, source
+        self.seen = 0  # the source's count at the last poll
+
+    def is_ready(self) -> bool:
+        """Report whether the source may have the step's outcome."""
+        return self.mailbox.count(self.source) != self.seen
+
+
+def result_of(kept: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields that hold a recorded result."""
+    return {name: kept[name] for name in ("result", "result_types") if name in kept}
+
+
+class Mailbox:
+    """Moves the messages of a run into its journal, and wakes the steps that wait for them."""
+
+    def __init__(self, journal: Journal) -> None:
+        self._journal, self._about = journal, journal.about
+        self._watchers: dict[str, set[Future[None]]] = {}  # by source
+        self._listener: threading.Thread | None = None
+        self._interrupt = Interrupt(now)
+        self.has_read = False
+        """Whether this execution has read the inbox, or has found that it cannot."""
+
+    def count(self, source: str) -> int:
+        """Return the number of buffered messages, or of a child's notices. It is FORGOTTEN for a child that has ended."""
+        if source == MESSAGES:
+            return len(self._about.get("inbox", ()))
+        return int(self._about.get("children", {}).get(source, FORGOTTEN))
+
+    def add_child(self, child: str) -> None:
+        """Record a child that is about to start."""
+        with self._journal.changing:
+            self._journal.set_child(child, max(self.count(child), 0))
+            self._about["called_at"] = self._journal.clock()
+            self._about.setdefault("polled_at", self._journal.clock())
+
+    def remove_child(self, child: str) -> None:
+        """Forget a child that has ended, and that has no active children."""
+        with self._journal.changing:
+            self._journal.set_child(child, None)
+            self.wake(child)
+
+    @contextlib.contextmanager
+    def watching(self, wait: Wait, changed: Future[None]) -> Iterator[None]:
+        """Complete a future if a wait may have become ready, for the duration of a block."""
+        with self._journal.changing:
+            self._watchers.setdefault(wait.source, set()).add(changed)
+            if wait.is_ready():
+                fire(changed)
+            elif not self._listener:
+                self._listener = threading.Thread(
+                    target=self._listen, args=[self._interrupt], name="hawserdb inbox", daemon=True
+                )
+                self._listener.start()
+        try:
+            yield
+        finally:
+            with self._journal.changing:
+                self._watchers[wait.source].discard(changed)
+                if not self._watchers[wait.source]:
+                    del self._watchers[wait.source]
+
+    def close(self) -> None:
+        """Stop listening. No message moves after this call, and the rest stays in the inbox."""
+        with self._journal.changing:
+            self._interrupt.fire()
+        if self._listener:
+            self._listener.join(LISTEN_TIMEOUT)
+
+    def _listen(self, interrupt: Interrupt) -> None:
+        logged = ""
+        while not (interrupt.fired.is_set() or self._journal.claim.over.done()):
+            try:
+                if self._journal.is_buffer_full:
+                    interrupt.fired.wait(MAX_PAUSE / 10)
+                else:
+                    self.fetch(LISTEN_TIMEOUT if self.has_read else 0, interrupt)
+                if not interrupt.fired.is_set():
+                    self._poll_children([*self._watchers])
+            except HawserError as error:
+                if not interrupt.fired.wait(MAX_PAUSE) and logged != error.code:
+                    log.warning(
+                        "run %r cannot read its inbox, retrying: %s", self._journal.id, error
+                    )
+                    logged = error.code
+            finally:
+                self.has_read = True
+
+    def fetch(self, seconds: float = 0, interrupt: Interrupt | None = None) -> bool:
+        """Move one page of messages into the journal, and report whether there were any."""
+        journal, own = self._journal, self._journal.claim.own
+        if len(journal.consumed) >= MAX_CONSUMED:
+            journal.save()
+        query = {"after": journal.last_message, "wait_ms": int(1000 * seconds)}
+        page = own._db.call(
+            "GET", "messages/" + own.name, query=query, wait=seconds, interrupt=interrupt
+        ).json()["messages"]
+        with journal.changing:
+            for message in map(Message.of, page):
+                if (
+                    len(journal.consumed) >= MAX_CONSUMED
+                    or journal.is_buffer_full
+                    or (interrupt and interrupt.fired.is_set())
+                ):
+                    break
+                if message.number > journal.last_message:
+                    journal.last_message = message.number
+                    journal.consumed.append(message.number)
+                    self._accept(message)
+        self.has_read = True
+        return bool(page) and not journal.is_buffer_full
+
+    def fetch_message(self) -> None:
+        """Read the inbox until a message of the program is in the journal, or the inbox is empty."""
+        while not self.count(MESSAGES) and self.fetch():
+            pass
+
+    def _accept(self, message: Message) -> None:
+        if message.labels.get(NOTICE, MESSAGES) in self._about.get("waits", {}).get("for", ()):
+            end_suspension(self._about, message.sent_at.timestamp())
+        if NOTICE in message.labels:
+            self._note_end(message.labels[NOTICE])
+        else:
+            self._about.setdefault("inbox", []).append(
+                {**_value_of(message), "sent": message.sent_at.timestamp()}
+            )
+            self.wake(MESSAGES)
+
+    def _note_end(self, child: str) -> None:
+        with self._journal.changing:
+            if child in self._about.get("children", ()):
+                self._journal.set_child(child, self.count(child) + 1)
+                self.wake(child)
+
+    def wake(self, source: str) -> None:
+        """Wake the steps that wait for a source. The caller holds the journal's lock."""
+        for changed in self._watchers.get(source, ()):
+            fire(changed)
+
+    def _next_poll(self, sources: Collection[str]) -> float:
+        """Return when to poll the children among some sources. Notices do not get past a full buffer."""
+        if all(source == MESSAGES for source in sources):
+            return math.inf
+        polled = float(self._about.get("polled_at", 0))
+        age = 0 if self._journal.is_buffer_full else polled - self._about.get("called_at", 0)
+        return polled + min(max(age / 4, MIN_POLL, POLL_PER_CHILD * len(sources)), MAX_POLL)
+
+    def _poll_children(self, sources: Collection[str]) -> None:
+        if self._journal.clock() + SKEW >= self._next_poll(sources):
+            for child in sources:
+                if child != MESSAGES and self.has_stopped(child):
+                    self._note_end(child)
+            with self._journal.changing:
+                self._about["polled_at"] = self._journal.clock()
+
+    def has_stopped(self, child: str) -> bool:
+        """Report whether a child is done, cancelled, deleted or failed."""
+        agent = agent_of(child, self._journal.claim.hawser)
+        try:
+            version = agent.show().version
+            status = version.labels.get(STATUS) if version else None
+            return status in (None, DONE, CANCELLED) or (
+                status == WAITING and bool(failure_of(agent.load()))
+            )
+        except NotFound:
+            return True
+
+    def suspend(self, sources: Mapping[str, int], until: float) -> None:
+        """Save the run as sleeping until one of some sources changes its count, or until a time."""
+        if any(self.count(source) != seen for source, seen in sources.items()):
+            return self._journal.save(OPEN)
+        self._about["waits"] = {
+            "for": dict(sources),
+            **({"until": until} if until < math.inf else {}),
+        }
+        return self._journal.save(SLEEPING, min(until, self._next_poll(sources)))
+
+    def stop_waiting(self) -> None:
+        """Read the inbox of a suspended run that is replayed in any case."""
+        if "waits" in self._about:
+            self.fetch()
+            del self._about["waits"]
+
+    def keeps_waiting(self, moment: float) -> bool:
+        """Read the inbox of a suspended run. If nothing has happened that the run waits for, suspend it again without a replay."""
+        waits = self._about.get("waits")
+        if waits is None:
+            return False
+        sources, until = waits["for"], waits.get("until", math.inf)
+        self.fetch()
+        self._poll_children(sources)
+        if until <= moment + SKEW or any(
+            self.count(source) != seen for source, seen in sources.items()
+        ):
+            del self._about["waits"]
+            return False
+        self.suspend(sources, until)
+        return True
+
+
+def failure_of(state: Mapping[str, Any]) -> str:
+    """Return the open question that asks whether to retry a failed run, or an empty string."""
+    return kinds.open_failure(state["questions"])
+
+
+def _value_of(message: Message) -> dict[str, Any]:
+    """Return the recorded form of a message. A payload from another client is JSON, or else text, or else bytes."""
+    values = values_of(FORMAT)
+    with contextlib.suppress(ValueError, RecursionError):
+        value = json.loads(message.payload)
+        if TYPED in message.labels and isinstance(value, dict) and "result" in value:
+            return result_of(value)
+        return values.pack("result", value, "the message")
+    try:
+        return {"result": message.payload.decode()}
+    except UnicodeDecodeError:
+        return values.pack("result", message.payload, "the message")

@@ -1,0 +1,183 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Converts errors to JSON without their secrets, and restores them."""
+
+from __future__ import annotations
+
+import contextlib
+import enum
+import io
+import json
+import logging
+import types
+import urllib.error
+from collections.abc import Iterator
+from typing import Any, cast
+
+from ..._base.errors import Invalid
+from ..._base.names import find_class, find_moved_classes, name_of
+from ..._base.scrub import HIDDEN, MAX_TEXT, SECRET_NAME, scrub
+from ..._codec.values import Values, printable
+
+log = logging.getLogger("hawserdb")
+
+MAX_DEPTH = 4  # max nesting of errors that are attributes or causes of other errors
+
+
+def _scrub_part(name: str, value: Any) -> Any:
+    if isinstance(value, (list, tuple)) and not hasattr(
+        value, "_fields"
+    ):  # a command line, or the name and value of a header
+        names = [
+            "",
+            *(item.decode("latin-1") if isinstance(item, bytes) else item for item in value),
+        ]
+        hidden = [
+            isinstance(name, str) and " " not in name and SECRET_NAME.search(name) for name in names
+        ]
+        items = [
+            HIDDEN if hide and isinstance(item, (str, bytes)) else item
+            for hide, item in zip(hidden, value, strict=False)
+        ]
+        value = tuple(items) if isinstance(value, tuple) else items
+    if value is not None and SECRET_NAME.search(name):
+        return HIDDEN
+    if isinstance(value, (bytes, bytearray)):
+        return scrub(value.decode("latin-1")).encode("latin-1")
+    return scrub(value) if isinstance(value, str) and not isinstance(value, enum.Enum) else value
+
+
+def message_of(error: BaseException) -> str:
+    """Return the message of an error, even if its ``__str__`` fails."""
+    try:
+        return str(error)
+    except Exception:
+        return ""
+
+
+def describe(error: BaseException) -> str:
+    """Return the class and the message of an error as readable text."""
+    return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
+
+
+def pack_error(
+    error: BaseException, depth: int = 0, *, keep_subclasses: bool = False
+) -> dict[str, Any]:
+    """Return the classes and the message of an error, its cause, and the attributes that can be kept."""
+    values = Values(edit=_scrub_part, keep_subclasses=keep_subclasses)
+    kept: dict[str, Any] = {
+        "classes": [
+            name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)
+        ]
+    }
+    kept |= values.pack("message", message_of(error), "")
+    attributes = {}
+    for name, value in _attributes(error):
+        if isinstance(value, BaseException) and depth < MAX_DEPTH:
+            kept.setdefault("errors", {})[name] = pack_error(
+                value, depth + 1, keep_subclasses=keep_subclasses
+            )
+        with contextlib.suppress(Invalid):
+            if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MAX_TEXT:
+                attributes[name] = value
+    kept |= values.pack("attributes", attributes, "", exact=True)
+    with contextlib.suppress(Exception):
+        kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
+    if members := members_of(error):
+        kept["members"] = [
+            pack_error(member, depth + 1, keep_subclasses=keep_subclasses) for member in members
+        ]
+    return kept
+
+
+def _attributes(error: BaseException) -> Iterator[tuple[str, Any]]:
+    yield "args", error.args
+    if error.__cause__ is not None:
+        yield "__cause__", error.__cause__
+    yield from vars(error).items()
+    for kind in type(error).__mro__:
+        for name, slot in vars(kind).items():  # such as errno
+            if isinstance(slot, types.MemberDescriptorType) and not name.startswith("__"):
+                value = getattr(error, name, None)
+                if value is not None and (name, kind) != ("obj", AttributeError):
+                    yield name, value
+
+
+def members_of(error: BaseException) -> tuple[BaseException, ...]:
+    """Return the errors in an exception group."""
+    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
+    return tuple(getattr(error, "exceptions", ())) if is_group else ()
+
+
+def unpack_error(kept: dict[str, Any]) -> BaseException:
+    """Return an error like the recorded one. If this process lacks its class, the error has the nearest base and the same name."""
+    values = Values()
+    message, attributes = (
+        values.unpack("message", kept),
+        values.unpack("attributes", kept, strict=False),
+    )
+    attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
+    module, _, name = kept["classes"][0].partition(":")
+    body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
+    for index, recorded in enumerate(kept["classes"]):
+        kind = find_class(recorded) or _moved_class(recorded, kept["classes"][index + 1 :])
+        if not kind or not issubclass(kind, BaseException):
+            continue
+        with contextlib.suppress(Exception):
+            error = _make(kind, kept, attributes)
+            if recorded == kept["classes"][0] and message_of(error) == message:
+                return error
+        with contextlib.suppress(Exception):
+            return _make(type(name.rpartition(".")[2], (kind,), body), kept, attributes)
+    return Exception(message)
+
+
+def _moved_class(name: str, following: list[str]) -> type | None:
+    """Return the only error class that has a recorded class's name, and whose bases follow it in the recorded order."""
+    bases = [base.partition(":")[2] for base in following]
+
+    def fits(cls: type) -> bool:
+        own = [base.__qualname__ for base in cls.__mro__[1:] if issubclass(base, BaseException)]
+        remaining = iter(bases)
+        return (
+            issubclass(cls, BaseException)
+            and own[:1] == bases[:1]
+            and all(base in remaining for base in own)
+        )
+
+    candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
+    if len(candidates) > 1:
+        log.warning(
+            "error class %s may have moved to %s, so the error is restored as its base class; import the right class in module %s",
+            name,
+            " or ".join(sorted(map(name_of, candidates))),
+            name.partition(":")[0],
+        )
+    return candidates[0] if len(candidates) == 1 else None
+
+
+def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:
+    """Return an error of a class without calling its constructor, whose parameters are unknown."""
+    if "members" in kept:
+        error = kind.__new__(
+            kind,
+            attributes.get("message", ""),
+            [unpack_error(member) for member in kept["members"]],
+        )
+    elif hasattr(kind, "from_exception_data"):  # pydantic's ValidationError
+        error = kind.from_exception_data("", [])
+    else:
+        error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
+    if isinstance(
+        error, urllib.error.HTTPError
+    ):  # HTTPError wraps a file, and cannot be printed without one
+        error.__init__("", 0, "", cast("Any", {}), io.BytesIO())  # type: ignore[misc]
+        attributes = {name: value for name, value in attributes.items() if name != "fp"}
+    more = (
+        {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}
+    )
+    for name, value in {**more, **attributes}.items():
+        with contextlib.suppress(AttributeError, TypeError):
+            object.__setattr__(error, name, value)
+    return cast("BaseException", error)

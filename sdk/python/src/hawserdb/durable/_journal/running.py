@@ -1,0 +1,101 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Keeps a run's slot in its limit while steps continue in a process that has lost the run, as after ``cancel``.
+
+The process claims a marker, the agent ``RUN/.running``, before it gives up the run. The marker has the run's limit key,
+so the cluster counts it like the run. Its claim ends with the last step, or expires if the process dies.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import math
+import threading
+from collections.abc import Iterator, Mapping
+
+from ..._base.errors import HawserError
+from ..._base.monotonic import now
+from ..._base.version import FINISHED
+from ..._leases.hold import Hold
+from ..._store.agent import Agent, Owned
+from ..._tasks.calls import in_thread
+from ..._workers.queue import CONCURRENCY, LIMIT, TOPIC
+
+MARKER = "/.running"
+log = logging.getLogger("hawserdb")
+
+
+def has_running_steps(run: Agent) -> bool:
+    """Report whether a process that has lost a run is still inside one of its steps."""
+    try:
+        return bool(run._db.call("GET", f"claims/{run.name}{MARKER}").json()["holders"])
+    except HawserError as error:
+        if error.retry != "never":
+            raise
+        return False  # the marker's name may be too long
+
+
+class RunningSteps:
+    """Counts the attempts of one run that are in progress in this process. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._count = 0
+        self._marker: Owned | None = None
+
+    @contextlib.contextmanager
+    def attempt(self) -> Iterator[None]:
+        """Count an attempt for the duration of a block. Neither end of the block waits for the cluster."""
+        with self._lock:
+            self._count += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._count -= 1
+                is_last = self._marker and not self._count
+            if is_last:
+                in_thread(self.unmark)
+
+    def mark(self, run: Owned, labels: Mapping[str, str], due: float) -> None:
+        """Claim the marker if an attempt is in progress. ``labels`` are the run's, and the claim ends at ``due`` at the latest."""
+        if not self._count or self._marker:
+            return
+        hold = Hold(run._db, "claims", run.name + MARKER, run.hold.ttl, {"priority": 0})
+        try:
+            hold._acquire(0)
+            hold.progress(None if due == math.inf else max(due - now(), 0) + hold.ttl)
+            marker, found = Owned(run._db, hold), hold._grant.get("version")
+            if found and TOPIC not in (found.get("labels") or {}):  # the agent belongs to the user
+                hold.release()
+                return
+            if LIMIT in labels and CONCURRENCY in labels:
+                queue = {"hawser.queue": run.name.partition("/")[0], TOPIC: labels["workflow"]}
+                marker.save({}, labels={**queue, LIMIT: labels[LIMIT], FINISHED: "true"})
+        except HawserError as error:
+            hold.release()
+            log.log(
+                logging.WARNING if LIMIT in labels else logging.DEBUG,
+                "run %r cannot keep its slot: %s",
+                run.name,
+                error,
+            )
+            return
+        with self._lock:
+            self._marker, is_late = marker, not self._count
+        if is_late:
+            self.unmark()
+
+    def unmark(self) -> None:
+        """Delete and release the marker, if there is one."""
+        with self._lock:
+            marker, self._marker = self._marker, None
+        if marker:
+            with contextlib.suppress(
+                HawserError
+            ):  # retention removes a marker that remains, because it is finished
+                if marker.head:
+                    marker.delete()
+            marker.hold.release()

@@ -1,0 +1,151 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The traits of a decorated call in format 4: the simple values, functions and classes that its arguments' digest omits."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import decimal
+import enum
+import functools
+import inspect
+import itertools
+import uuid
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from ..._engine.journal import short_digest
+from .functions import name_of
+
+SIMPLE = (str, int, float, decimal.Decimal, uuid.UUID, enum.Enum)
+MAX_ITEMS = 20  # max items of a list or dict that are searched for objects
+
+
+class Digests(NamedTuple):
+    """The fields of an Origin with these names."""
+
+    owner: str
+    state: str
+
+
+NO_DIGESTS = Digests("", "")
+
+
+class Trait(NamedTuple):
+    """The text of a value, and a text that is the same in all releases of Python. The two differ only for lambdas."""
+
+    text: str
+    portable: str
+
+
+def digests_of(
+    function: Callable[..., Any], arguments: Sequence[Any], *, is_method: bool
+) -> tuple[Digests, Digests]:
+    """Return the digests of a call, and its portable digests. A function or a class among the arguments belongs to the owner."""
+    own = _bound_to(function)
+    others: list[Trait] = []
+    for position, argument in enumerate(arguments):
+        for item in items_of(argument):
+            if not isinstance(item, SIMPLE):
+                own += _label(item)
+                (own if is_method and not position else others).extend(_attributes(item))
+    if not (own or others):
+        return NO_DIGESTS, NO_DIGESTS
+    texts, portable = (
+        [trait.text for trait in own + others],
+        [trait.portable for trait in own + others],
+    )
+    digests = _digests(texts, len(own))
+    return digests, digests if portable == texts else _digests(portable, len(own))
+
+
+def _digests(texts: list[str], owned: int) -> Digests:
+    return Digests(short_digest(repr(texts[:owned])) if owned else "", short_digest(repr(texts)))
+
+
+def items_of(argument: Any) -> Iterator[Any]:
+    """Yield the first items of a list or a dict, or else the argument itself."""
+    items = (
+        argument.values()
+        if isinstance(argument, dict)
+        else argument
+        if isinstance(argument, (list, tuple))
+        else [argument]
+    )
+    return itertools.islice(items, MAX_ITEMS)
+
+
+def closure_of(function: Callable[..., Any]) -> list[Any]:
+    """Return the values that a function has captured."""
+    values = []
+    for cell in getattr(inspect.unwrap(function), "__closure__", None) or ():
+        with contextlib.suppress(ValueError):  # the variable is not set
+            values.append(cell.cell_contents)
+    return values
+
+
+def _bound_to(function: Callable[..., Any]) -> list[Trait]:
+    """Return the traits of the values that a step's function gets without the caller passing them."""
+    if isinstance(function, functools.partial):
+        traits, values = _bound_to(function.func), _bound_arguments(function)
+    else:
+        traits, values = (
+            [],
+            [
+                *closure_of(function),
+                getattr(function, "__self__", None if inspect.isroutine(function) else function),
+            ],
+        )
+    return traits + [trait for value in values for trait in (*_label(value), *_attributes(value))]
+
+
+def _bound_arguments(partial: functools.partial[Any]) -> list[Any]:
+    return [*partial.args, *(partial.keywords[name] for name in sorted(partial.keywords))]
+
+
+def _label(value: Any) -> list[Trait]:
+    """Return the text of a simple value, the name of a function or a class, or nothing."""
+    if isinstance(value, SIMPLE):
+        text = str(value)
+        return [Trait(text, text)]
+    if not callable(value):
+        return []
+    if isinstance(value, functools.partial):
+        return [
+            _name(value),
+            *(trait for argument in _bound_arguments(value) for trait in _label(argument)),
+        ]
+    if isinstance(value, type):
+        return [Trait(value.__qualname__, value.__qualname__)]
+    return [_name(value)] if inspect.isroutine(value) else []
+
+
+def _name(function: Any) -> Trait:
+    return Trait(name_of(function), name_of(function, is_portable=True))
+
+
+def _attributes(item: Any) -> list[Trait]:
+    """Return the labels of an object's attributes. A dataclass may gain fields with defaults, so those do not count."""
+    item = item.__self__ if inspect.ismethod(item) else item
+    if (
+        item is None
+        or isinstance(item, (*SIMPLE, type))
+        or inspect.ismodule(item)
+        or inspect.isroutine(item)
+    ):
+        return []
+    values = {
+        slot: getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())
+    } | dict(getattr(item, "__dict__", {}))
+    defaults = {}
+    for field in dataclasses.fields(item) if dataclasses.is_dataclass(item) else ():
+        values[field.name] = (
+            getattr(item, field.name, None)
+            if field.default_factory is dataclasses.MISSING
+            else None
+        )
+        defaults[field.name] = _label(field.default)
+    labels = ((name, _label(values[name])) for name in sorted(values))
+    return [trait for name, label in labels if label != defaults.get(name) for trait in label]

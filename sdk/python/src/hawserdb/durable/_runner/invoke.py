@@ -1,0 +1,135 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Calls the function of a workflow, and the cleanup steps of a cancelled run."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import math
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ..._engine import kinds
+from ..._engine.journal import MAX_SHOWN, add_fields
+from .._asyncio.branching import active_run
+from .._asyncio.loops import LoopRunner
+from .._concurrency.futures import fire
+from .._concurrency.parking import run_of_caller
+from .._concurrency.tasks import branch_of_caller
+from .._driver.execution import CLEANUP, Attempt, Execution, inside, previous, setting
+from .._driver.steps import StepCall
+from ..decorator import executing
+from ..handle import run_client
+from ..run import AsyncRun, Run, current
+from ..stopped import Stopped
+
+
+def invoke(function: Callable[..., Any], execution: Execution, runner: LoopRunner) -> Any:
+    """Call a workflow from its beginning, and return its result."""
+    about = execution.journal.about
+    run, args = Run(execution), execution.restore("input", about)
+    if "keywords" in about:
+        function = functools.partial(function, **execution.restore("keywords", about))
+    executing.add(run)
+    try:
+        with (
+            setting(active_run, run),
+            setting(run_of_caller, run.id),
+            setting(previous, ""),
+            setting(run_client, execution.journal.claim.hawser),
+        ):
+            if inspect.iscoroutinefunction(function):
+                return runner(execution, lambda: _await(function, AsyncRun(run), args))
+            return _call(function, run, args)
+    finally:
+        executing.remove(run)
+
+
+def _call(function: Callable[..., Any], run: Run, args: list[Any]) -> Any:
+    with _ending(run._execution):
+        with _unwinding(run._execution):
+            return _unless_cancelled(run, function(run, *args))
+        with _cleanup_of(run) as steps:
+            for step in steps:
+                run._perform(step)
+    return None
+
+
+async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -> Any:
+    """Await the workflow. It is cancelled when the run is lost."""
+    loop, task, execution = asyncio.get_running_loop(), asyncio.current_task(), run.sync._execution
+    awaited = [task] if task else []
+    current.set(run)
+
+    def cancel(_: object) -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(lambda: [task.cancel() for task in awaited])
+
+    execution.journal.claim.over.add_done_callback(cancel)
+    try:
+        with _ending(execution):
+            with _unwinding(execution):
+                return _unless_cancelled(run.sync, await function(run, *args))
+            with _cleanup_of(run.sync) as steps:
+                for step in steps:
+                    await run.sync._perform_async(step)
+    finally:
+        awaited.clear()
+        await run.sync._scheduler().drain()
+    return None
+
+
+def _unless_cancelled(run: Run, result: Any) -> Any:
+    """Return the result of a workflow. A cancelled run has none, even if all its steps have ended."""
+    if run._execution.journal.needs_cleanup:
+        raise Stopped
+    return result
+
+
+@contextlib.contextmanager
+def _unwinding(execution: Execution) -> Iterator[None]:
+    """Suppress whatever ends the replay of a cancelled run, so that the cleanup follows."""
+    try:
+        yield
+    except BaseException as error:
+        is_over = (
+            execution.is_stopped
+            or execution.journal.claim.over.done()
+            or isinstance(error, KeyboardInterrupt)
+        )
+        if is_over or not execution.journal.needs_cleanup:
+            raise
+
+
+@contextlib.contextmanager
+def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
+    """Yield the cleanup steps of a run, the last one first. They run in a separate scope."""
+    if unreached := run._execution.replay.root.unreached():
+        keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
+        run._execution.decide(
+            kinds.CHANGED,
+            f"The program has changed: it has not come to {keys}, so the cleanup may be incomplete. Continue?",
+            ["continue"],
+        )
+        for key in unreached:
+            add_fields(run._execution.journal, key, optional=True)
+    scope = Attempt(run._execution, CLEANUP, 0, math.inf, branch_of_caller())
+    with setting(inside, scope), setting(previous, ""):
+        yield list(reversed(run._cleanup.values()))
+
+
+@contextlib.contextmanager
+def _ending(execution: Execution) -> Iterator[None]:
+    """Close an execution when the workflow ends. A workflow that has swallowed Stopped has not ended."""
+    execution.branch = branch_of_caller()
+    try:
+        yield
+    finally:
+        execution.has_ended = not execution.is_stopped
+        fire(execution.closed)
+    if execution.is_stopped:
+        raise Stopped

@@ -1,0 +1,82 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The waits of ``run()`` for limits: its children are claimed through their queues, and parents give up their slots."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import threading
+from collections.abc import Callable
+from concurrent.futures import Future
+
+from ..._base.errors import Busy, HawserError
+from ..._base.version import FINISHED
+from ..._store.agent import Agent
+from ..._workers.queue import LIMIT, LISTEN, RATE, Claimer, Grant, Topic
+from .._driver.policy import PAUSE
+from .._journal.claim import log
+from .._journal.journal import PREFIX, WORKFLOW, wake_of
+from .._journal.wait import newest
+
+WAIT = 5.0  # seconds after which a child that waits for its limit is checked again
+
+
+class ChildClaims:
+    """Claims the children of one run, until ``stop`` is done. For each limit, only one child waits in the cluster."""
+
+    def __init__(self, ttl: float, stop: Future[None]) -> None:
+        self._ttl, self._stop = ttl, stop
+        self._lanes: dict[tuple[str, bool], tuple[threading.Lock, Claimer]] = {}
+        self._is_refused = False
+        stop.add_done_callback(self._interrupt)
+
+    def claim(self, child: Agent, definition: str) -> Grant | None:
+        """Claim a child once its limit allows that, or raise Busy. Return None if the caller has to claim it by name."""
+        version, owner = newest(child)
+        labels = version.labels
+        if FINISHED in labels or self._is_refused:
+            return None
+        if owner:
+            concurrent.futures.wait([self._stop], PAUSE)
+            raise Busy(f"{owner} executes {child.name!r}")
+        lane = labels.get(LIMIT, ""), RATE in labels
+        lock, claimer = self._lanes.setdefault(
+            lane, (threading.Lock(), Claimer(child._db, PREFIX[:-1], self._ttl))
+        )
+        topics = [Topic(labels[WORKFLOW], limit_definition=definition)]
+        with lock:
+            try:
+                if not (self._stop.done() or self._is_refused) and (
+                    grants := claimer.claim(1, topics, WAIT, agent=child.name)
+                ):
+                    return grants[0]
+            except HawserError as error:
+                if error.code not in (
+                    "invalid",
+                    "unimplemented",
+                    "permission_denied",
+                ):  # older nodes, or a tenant
+                    raise
+                self._is_refused = True
+                log.warning(
+                    "run() ignores the limits of its children, because it cannot use their queues: %s",
+                    error,
+                )
+        raise Busy(f"{child.name!r} waits for its limit")
+
+    def _interrupt(self, _: object) -> None:
+        for _lock, claimer in [*self._lanes.values()]:
+            claimer.stop()
+
+
+def await_message(run: Agent, clock: Callable[[], float], stop: Future[None] | None) -> None:
+    """Wait while a suspended run listens for a message or the end of a child, and neither that nor its wake time has come."""
+    while not (stop and stop.done()):
+        labels = newest(run)[0].labels
+        if (
+            LISTEN not in labels
+            or (left := wake_of(labels) - clock()) <= 0
+            or run._inbox(0, min(left, PAUSE))
+        ):
+            return

@@ -1,0 +1,310 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Continues a run that this process owns, and records how the execution ends."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import dis
+import inspect
+import itertools
+import math
+import threading
+import traceback
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ..._base.errors import HawserError, OwnershipLost, TooLarge
+from ..._base.monotonic import now
+from ..._engine import kinds
+from ..._engine.questions import withdraw_unreached
+from ..._engine.retry import reopen
+from ..._engine.step import return_unseen_messages
+from .._asyncio.loops import LoopRunner
+from .._concurrency.futures import fire
+from .._driver import announce
+from .._driver.children import cancel_abandoned
+from .._driver.execution import TICK, Execution
+from .._driver.late import CLEANUP_WAIT
+from .._driver.pauses import Pause
+from .._driver.policy import FAILURES, RETRIES, Policy
+from .._journal.claim import log
+from .._journal.failure import describe
+from .._journal.journal import (
+    CANCELLED,
+    DIED,
+    DONE,
+    MAX_DEATHS,
+    OPEN,
+    SET_ASIDE,
+    SLEEPING,
+    WAITING,
+    Journal,
+    failure_question,
+)
+from ..inspection import RunFailed
+from ..stopped import Stopped
+from .invoke import invoke
+from .monitor import monitored
+
+MAX_REASON = 500  # characters of an error in a question
+SUSPECT = 2  # a run is a suspect after this many consecutive processes died without progress in it
+SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
+BODY = Policy()  # for errors of the workflow outside of its steps
+BODY_RETRY = "(retry)"  # the key of the pause before such a retry
+
+# A process executes one suspect run at a time, so that runs which only died beside the culprit can finish.
+# The wait is bounded, because one suspect may be waiting for the result of another.
+_suspect = threading.Lock()
+
+
+def resume(
+    function: Callable[..., Any],
+    journal: Journal,
+    on_begin: Callable[[Execution], object],
+    runner: LoopRunner,
+    *,
+    retry: bool,
+) -> None:
+    """Call a workflow until it has a result or has cleaned up. Otherwise raise its error, or Stopped.
+
+    With ``retry`` a failed run needs no answer.
+    """
+    reopen(journal, retry=retry)
+    if journal.needs_cleanup:
+        journal.about.pop("waits", None)  # otherwise an unread message would keep the run due
+        _await_former_owner(journal)
+    elif journal.format >= 3 and _mentions_cleanup(function):
+        journal.about["cleanup"] = True
+    failures = 0
+    while True:
+        execution = Execution(journal)
+        on_begin(execution)
+        if execution.run_child or journal.open_questions():
+            execution.mailbox.stop_waiting()
+        elif execution.mailbox.keeps_waiting(execution.clock()):
+            raise Stopped
+        try:
+            with _counted(execution), _with_mailbox(execution), monitored(execution):
+                result = invoke(function, execution, runner)
+            return _succeed(execution, result)
+        except BaseException as error:
+            if not isinstance(error, KeyboardInterrupt) and (
+                execution.is_stopped or journal.claim.over.done()
+            ):
+                if execution.is_to_replay and not (execution.is_waiting or execution.error):
+                    continue
+                break
+            failures += 1
+            if not isinstance(error, FAILURES):
+                raise  # the execution counts as a crash
+            execution.forget_cancellations(error)
+            execution.timers.forget_last()
+            if _is_interrupted(execution, error):
+                break
+            if _is_own_timeout(function, error) or not _is_retried(execution, error, failures):
+                _fail(execution, error)
+                raise
+            log.warning(
+                "run %r failed outside its steps, retrying: %s", execution.id, describe(error)
+            )
+            pause = 0 if execution.clock.skips else BODY.pause_after(failures, error)
+        _sleep(execution, pause)
+        if execution.draining.done():
+            break
+    if execution.awaited or execution.is_waiting or execution.wake < math.inf:
+        withdraw_unreached(execution.replay.shared)
+    with contextlib.suppress(OwnershipLost):
+        announce.settle(execution)
+        if execution.awaited and not execution.is_waiting:
+            execution.mailbox.suspend(execution.awaited, execution.wake)
+        else:
+            status = (
+                WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN
+            )
+            journal.save(status, execution.wake, is_last=not execution.error)
+        if execution.is_waiting:
+            log.info(
+                "run %r is waiting for an answer: %s",
+                execution.id,
+                " | ".join(journal.open_questions()),
+            )
+            if advice := kinds.advice_for(journal.questions):
+                log.warning("run %r differs from its records. %s", execution.id, advice)
+        elif execution.wake < math.inf and not execution.awaited:
+            log.info(
+                "run %r is sleeping for %.0f s", execution.id, execution.wake - execution.clock()
+            )
+    raise execution.error or Stopped
+
+
+def _sleep(execution: Execution, seconds: float) -> None:
+    """Wait for some seconds of the cluster's time, or until the claim ends or the process shuts down."""
+    clock, ends = execution.clock, [execution.journal.claim.over, execution.draining]
+    pause = Pause(BODY_RETRY, clock.read() + seconds, wait=None, group=None)
+    with execution.lock:
+        execution._pauses.add(pause)  # the test kit skips the pauses of an execution
+    try:
+        while (left := pause.due - clock()) > 0 and not any(end.done() for end in ends):
+            clock.cluster.poll()
+            concurrent.futures.wait(ends, min(left, clock.tick), concurrent.futures.FIRST_COMPLETED)
+    finally:
+        with execution.lock:
+            execution._pauses.remove(pause)
+
+
+def _is_own_timeout(function: Callable[..., Any], error: BaseException) -> bool:
+    """Report whether the workflow's module has raised a TimeoutError itself. A replay would only raise it again."""
+    if type(error) not in (TimeoutError, asyncio.TimeoutError):
+        return False
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return frames[-1].f_globals is getattr(inspect.unwrap(function), "__globals__", None)
+
+
+def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
+    """Report whether the workflow is called again after an error."""
+    if isinstance(
+        error, asyncio.CancelledError
+    ):  # another run on the loop may have cancelled all tasks
+        return failures <= RETRIES and not execution.culprits(error) - execution.cancelled
+    return not execution.culprits(error) and BODY.repeats(error, failures)
+
+
+def _is_interrupted(execution: Execution, error: BaseException) -> bool:
+    """Report whether a shutdown may have caused an error of the workflow."""
+    is_recorded = isinstance(error, Exception) and execution.culprits(error)
+    return not is_recorded and execution.may_be_shutdown(error)
+
+
+def _mentions_cleanup(function: Callable[..., Any]) -> bool:
+    """Report whether a workflow may call ``on_cancel``. A run can be cancelled during the step before its first such call."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    if code is None or "on_cancel" not in code.co_names:
+        return False
+    instructions = (one for one in dis.get_instructions(code) if one.opname != "EXTENDED_ARG")
+    owners = (
+        first.argval
+        for first, second in itertools.pairwise(instructions)
+        if second.argval == "on_cancel"
+    )
+    return any(
+        code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners
+    )
+
+
+def _await_former_owner(journal: Journal) -> None:
+    """Stop while the former owner of a cancelled run may still be in a step. The cleanup has to undo that step too."""
+    if "cleaning" in journal.about:
+        return
+    is_running = any("began" in record for record in journal.steps().values())
+    if (
+        is_running
+        and (due := journal.about.setdefault("cleanup_at", journal.clock() + CLEANUP_WAIT))
+        > journal.clock()
+    ):
+        journal.save(SLEEPING, due)
+        raise Stopped
+    journal.about["cleaning"] = True
+
+
+@contextlib.contextmanager
+def _counted(execution: Execution) -> Iterator[None]:
+    """Count an execution before it begins. The count stays if the process dies before the run makes progress."""
+    journal = execution.journal
+    deaths = journal.deaths()
+    if deaths >= MAX_DEATHS:
+        log.warning(
+            "run %r needs an answer to continue: %d processes died while executing it",
+            execution.id,
+            deaths,
+        )
+        execution.decide(kinds.CRASHED, DIED, ["again"], reason=SET_ASIDE)
+        deaths = SUSPECT
+    if deaths >= SUSPECT:
+        _isolate(execution, SUSPECT_WAIT * 4 ** (deaths - SUSPECT))
+    is_saved = True
+    try:
+        with execution.saving():
+            is_saved = journal.count_start(deaths + 1)
+        yield
+    except BaseException as error:
+        if not (
+            is_saved or isinstance(error, (*FAILURES, Stopped, KeyboardInterrupt))
+        ):  # a crash without an expired claim
+            with contextlib.suppress(HawserError):
+                journal.save()
+        raise
+    finally:
+        journal.about["starts"] = 0
+        fire(execution.progressed)
+
+
+@contextlib.contextmanager
+def _with_mailbox(execution: Execution) -> Iterator[None]:
+    """Stop listening at the end of a block, and cancel the children for which the workflow has stopped waiting."""
+    try:
+        yield
+    finally:
+        execution.mailbox.close()
+        execution.stay.park(is_parked=False)
+        if "children" in execution.journal.about and not execution.journal.claim.over.done():
+            try:
+                cancel_abandoned(execution)
+            except HawserError as error:
+                log.warning(
+                    "run %r cannot cancel a child for which it no longer waits: %s",
+                    execution.id,
+                    error,
+                )
+
+
+def _isolate(execution: Execution, timeout: float) -> None:
+    """Wait until no other suspect runs in this process, and keep other suspects waiting until this run makes progress."""
+    end = now() + timeout
+    while now() < end:
+        if _suspect.acquire(timeout=TICK):
+            execution.progressed.add_done_callback(lambda _: _suspect.release())
+            execution.journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
+            return
+        if execution.draining.done():
+            execution.stop()
+        execution.check()
+
+
+def _succeed(execution: Execution, result: Any) -> None:
+    journal = execution.journal
+    if "called_at" in journal.about:
+        with contextlib.suppress(HawserError):
+            execution.mailbox.fetch()  # retention would keep a run that has notices in its inbox
+    if journal.needs_cleanup:
+        journal.about["cleanup"] = False
+        return journal.save(CANCELLED)
+    kept = execution.values.pack("result", result, "the result of the run")
+    withdraw_unreached(execution.replay.shared)
+    return_unseen_messages(journal)
+    announce.settle(execution)
+    journal.about |= kept
+    try:
+        journal.save(DONE, is_last=True)
+    except TooLarge:
+        journal.about = {name: part for name, part in journal.about.items() if name not in kept}
+        raise
+
+
+def _fail(execution: Execution, error: BaseException) -> None:
+    """Ask whether to retry the run, and record which steps a retry would repeat."""
+    journal = execution.journal
+    journal.about["failed"] = sorted(execution.culprits(error))
+    reason = describe(error).removesuffix(
+        f". {RunFailed.advice}"
+    )  # the advice is for the other run, not for this one
+    journal.ask(
+        kinds.FAILED,
+        failure_question(reason[:MAX_REASON].removesuffix(".")),
+        ["again"],
+        reason=reason[:MAX_REASON],
+    )
+    journal.save(WAITING)

@@ -1,0 +1,199 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The timer of a series: an agent in the workflow's queue that is due when the next period begins.
+
+The timer is not the agent that records the last period. Workers of 0.2.0 save that agent without a claim, which
+the cluster refuses once the agent has been claimed, and they drop its labels.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import datetime
+import functools
+import hashlib
+import threading
+import urllib.parse
+from collections.abc import Callable, Mapping, Sequence
+
+from ..._base.errors import Busy, HawserError, NotFound, OwnershipLost
+from ..._base.version import FINISHED, Version
+from ..._base.wake import QUEUE, WAKE, millis
+from ..._client.client import Hawser
+from ..._store.agent import Owned
+from ..._workers.queue import LISTEN, TOPIC, Grant
+from .._journal.journal import PREFIX, TAGS
+from .._series.schedule import EPOCH, SECOND, UTC
+from .._series.series import UNREAD, Series, TimerState
+from ..workflow import AnyWorkflow
+from .presence import LENGTH
+
+TIMERS = PREFIX + ".series/"
+LOCKS = (
+    PREFIX + "series/"
+)  # hawser doctor reports a series whose workers hold several locks, one for each definition
+MAX_CHECK = datetime.timedelta(minutes=10)  # the longest time between two checks of a series
+WAIT_CHECK = 5 * SECOND  # the same while a period waits for a run, which may end without a worker
+
+
+class SeriesTimer:
+    """Starts the runs of one series when its timer is due, and keeps the timer set. Any thread may call the methods."""
+
+    def __init__(
+        self, hawser: Hawser, workflow: AnyWorkflow, series: Series, is_stopped: Callable[[], bool]
+    ) -> None:
+        self._hawser, self._workflow, self._is_stopped = hawser, workflow, is_stopped
+        self.series = copy.copy(series)  # the declaration may outlive this worker and its cluster
+        self.name = TIMERS + series.name
+        definition = f"{workflow.full_name} {series.schedule.identity}"
+        self.lock = f"{_lock_prefix(series.name)}/{hashlib.sha256(definition.encode(errors='replace')).hexdigest()[:16]}"
+        """The lock that the workers with this definition of the series share."""
+        self._topic = (
+            TAGS[0] + workflow.full_name
+        )  # as in 0.3.0, so that its workers share the timer
+        self._advancing = threading.Lock()  # guards the series
+        self._advanced_at = EPOCH
+        self._check_at = EPOCH
+
+    def fire(self, grant: Grant) -> None:
+        """Start the runs that are due, and set the timer."""
+        self._set(grant.own, self._advance(_state_of(grant.version)))
+
+    def check(self) -> None:
+        """Start the due runs and set the timer, if the cluster has not had that done since the last period began.
+
+        The timer may be new or deleted, follow another schedule, or wait for a worker that has a free thread.
+        """
+        moment = self._now()
+        is_stale = moment >= self._advanced_at + (
+            WAIT_CHECK if self.series.is_waiting else MAX_CHECK
+        )
+        if moment < self._check_at and not is_stale:
+            return
+        coming, version = self.series.schedule.after(moment), self._read()
+        labels = version.labels if version else {}
+        if is_stale or labels != self._labels(coming):
+            timer = _state_of(version)
+            coming = self._advance(timer)
+            if self._is_stopped():  # the series may not have recorded yet that the timer had ended
+                return
+            is_early_enough = (
+                labels.get(TOPIC) == self._topic and timer.wake and moment < timer.wake <= coming
+            )
+            is_left_to_owner = self.series.is_foreign and timer.wake
+            if not (is_early_enough or is_left_to_owner or self._try_to_set(coming)):
+                coming = moment  # the worker that has the timer may lack the series
+            elif timer.is_missing:
+                self._advance(TimerState(wake=coming))  # records that the timer exists
+        self._check_at = coming
+
+    def continue_after(self, agent: str) -> None:
+        """Start the missed period that waits for a run, if that run is in ``agent`` and has ended."""
+        if self.series.may_wait_for(agent):
+            self.continue_backlog()
+
+    def continue_backlog(self) -> None:
+        """Start the next missed period, unless it still waits for a run."""
+        if self._advanced_at > EPOCH:  # the first advance must know the timer
+            self._advance(UNREAD)
+
+    def _advance(self, timer: TimerState) -> datetime.datetime:
+        """Start the runs that are due, and return when the next one is."""
+        start, due = functools.partial(self._workflow.start, hawser=self._hawser), EPOCH
+        with self._advancing:
+            while not self._is_stopped() and due <= (moment := self._now()):
+                due = self.series.advance(self._hawser, start, moment, timer)
+                if due > moment and self.series.is_replaced and self._is_only_definition():
+                    self.series.reinstate()
+                    due, timer = moment, UNREAD
+            self._advanced_at = self._now()
+        return due
+
+    def _is_only_definition(self) -> bool:
+        """Report whether no running worker has another definition of the series."""
+        try:
+            return _held_locks(self._hawser, self.series.name) == [self.lock]
+        except HawserError:  # the next advance asks again
+            return False
+
+    def _now(self) -> datetime.datetime:
+        return datetime.datetime.fromtimestamp(self._hawser._clock.read(), UTC)
+
+    def _read(self) -> Version | None:
+        with contextlib.suppress(NotFound):
+            return self._hawser.agent(self.name).show().version
+        return None
+
+    def _labels(self, due: datetime.datetime) -> Mapping[str, str]:
+        return {
+            QUEUE: PREFIX[:-1],
+            TOPIC: self._topic,
+            LISTEN: "false",
+            WAKE: str(millis(due.timestamp())),
+        }
+
+    def _set(self, own: Owned, due: datetime.datetime) -> None:
+        own.save({"series": self.series.name}, labels=self._labels(due))
+
+    def _try_to_set(self, due: datetime.datetime) -> bool:
+        """Set the timer unless another worker has claimed it, and report whether the timer was set."""
+        with (
+            contextlib.suppress(Busy, OwnershipLost),
+            self._hawser.agent(self.name).claim(timeout=0) as own,
+        ):
+            self._set(own, due)
+            return True
+        return False
+
+
+def end(timer: Owned) -> None:
+    """End a series. Any worker that has the series sets the timer again."""
+    timer.save({}, labels={FINISHED: "true"})
+
+
+def end_removed(hawser: Hawser, workflows: Sequence[AnyWorkflow]) -> None:
+    """End the series of some workflows that neither those workflows nor a running worker declare.
+
+    Without this, a series would end only when its timer is due, and an outage before that time would count as its downtime.
+    """
+    topics = {name for workflow in workflows for name in workflow._names}
+    declared = {name for workflow in workflows for name in workflow._series}
+    for timer in hawser.agents(TIMERS.removesuffix("/")):
+        name = timer.name.removeprefix(TIMERS)
+        if (
+            timer.version
+            and timer.version.labels.get(TOPIC) in topics
+            and name not in declared
+            and not _held_locks(hawser, name)
+        ):
+            with (
+                contextlib.suppress(Busy, OwnershipLost),
+                hawser.agent(timer.name).claim(timeout=0) as own,
+            ):
+                end(own)
+
+
+def _lock_prefix(series: str) -> str:
+    return LOCKS + urllib.parse.quote(series, safe="", errors="replace")[:LENGTH]
+
+
+def _held_locks(hawser: Hawser, series: str) -> list[str]:
+    """Return one lock for each definition of a series that a running worker has."""
+    return [
+        lock["name"]
+        for lock in hawser.call("GET", "locks", query={"prefix": _lock_prefix(series)}).json()[
+            "holdings"
+        ]
+    ]
+
+
+def _state_of(version: Version | None) -> TimerState:
+    if version is None:
+        return TimerState(is_missing=True)
+    if FINISHED in version.labels:
+        return TimerState(ended_at=version.created_at)
+    if WAKE in version.labels:
+        return TimerState(wake=EPOCH + datetime.timedelta(milliseconds=int(version.labels[WAKE])))
+    return UNREAD

@@ -1,0 +1,359 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The worker, which claims due runs from the cluster's queues and executes them."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import functools
+import math
+import threading
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+
+from ..._base.errors import HawserError, Invalid, OwnershipLost
+from ..._base.monotonic import now
+from ..._client.client import Hawser
+from ..._codec import state as _state
+from ..._engine import kinds
+from ..._leases.hold import TTL
+from ..._store.batch import SaveBatcher
+from ..._tasks.calls import in_thread
+from ..._workers.loop import ClaimLoop, Offer
+from ..._workers.queue import LISTEN, Claimer, Grant, checked_grace, postpone
+from .._asyncio.blocks import block_listeners
+from .._asyncio.loops import is_held_back, run_on_new_loop
+from .._concurrency.futures import fire
+from .._concurrency.parking import run_counter, worker_counters
+from .._driver.execution import Execution
+from .._driver.mailbox import SKEW
+from .._journal.claim import log
+from .._journal.journal import CANCELLED, PREFIX, STATUS, TAGS, Journal, values_of, wake_of
+from .._runner.admission import admit
+from ..control import cancel_children
+from ..stopped import Stopped
+from ..workflow import AnyWorkflow
+from .capacity import Capacity, Job
+from .presence import Presence
+from .series_timer import TIMERS, SeriesTimer, end, end_removed
+
+PAUSE = 1.0  # seconds before a retry
+MIN_DELAY, MAX_DELAY = (
+    0.2,
+    60.0,
+)  # seconds for which a run is postponed; half as long again each time
+GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
+LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
+RELEASE_TIMEOUT = 5.0  # seconds for which a worker waits for the cluster after the grace period
+# The cluster counts how often workers have postponed a run. With the delays above, these counts correspond to times.
+DECLINE = 22  # ten minutes, for which a run with unknown classes or fields is left to other workers
+YIELD = 6  # four seconds, for which a run of 0.1.0 is left to a worker with the same source file that started it
+LOG_EVERY = 15  # a declined run is logged at once, after three minutes, and then every 15 minutes
+
+
+class Worker:
+    """Executes the runs of some workflows on some threads, until it is stopped."""
+
+    def __init__(
+        self,
+        hawser: Hawser,
+        workflows: Mapping[str, AnyWorkflow],
+        threads: int,
+        ttl: float = TTL,
+        *,
+        grace: float = GRACE,
+        loop_per_run: bool = False,
+        signal_delay: float = 0,
+    ) -> None:
+        grace = checked_grace(grace)
+        self._hawser, self._workflows = hawser, list(workflows.values())
+        self._grace, self._signal_delay, self._runner = (
+            grace,
+            signal_delay,
+            run_on_new_loop if loop_per_run else None,
+        )
+        self._claimer = Claimer(hawser, PREFIX[:-1], ttl)
+        self._claims = ClaimLoop(self._claimer)
+        self._capacity = Capacity(
+            hawser,
+            self._workflows,
+            threads,
+            self._claims.changed,
+            self._claimer.interrupt,
+            loop_per_run=loop_per_run,
+        )
+        self._batcher = SaveBatcher(hawser)
+        self._clock, self._created_at = hawser._clock, now()
+        self._started_at = (
+            math.inf
+        )  # the cluster's time at which the worker started; known after the first claim call
+        self._claimer.accepted.add_done_callback(self._record_start)
+        self._stopped = threading.Event()
+        self._draining: Future[None] = Future()
+        self._deadline = math.inf  # the end of the grace period
+        self._timers = [
+            SeriesTimer(hawser, workflow, series, self._stopped.is_set)
+            for workflow in self._workflows
+            for series in workflow._series.values()
+        ]
+        self.on_begin: Callable[[Execution], object] = lambda _: None
+        """Called before each execution. The test kit sets it."""
+        self.has_left_threads = False
+        """Whether the worker gave up a run whose code is still running."""
+
+    def run(self) -> None:
+        """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
+        worker_counters.add(count_waits := functools.partial(self._capacity.park, None))
+        block_listeners.add(self._capacity.refresh)
+        maintenance, claims = (
+            in_thread(self._maintain),
+            in_thread(self._claims.run, self._offer, self._start, self._pause),
+        )
+        claims.add_done_callback(lambda _: self.stop())
+        try:
+            self._stopped.wait()
+        finally:
+            self.stop()
+            worker_counters.discard(count_waits)
+            block_listeners.discard(self._capacity.refresh)
+            if not self._claims.join(self._deadline - now()):
+                self.has_left_threads = True
+                for job in self._capacity.jobs():
+                    if job.execution:
+                        in_thread(_release, job.execution)
+                self._claims.join(RELEASE_TIMEOUT)
+        for ended in concurrent.futures.wait(
+            [claims, maintenance], RELEASE_TIMEOUT
+        ).done:  # the cluster may be down
+            ended.result()
+
+    def stop(self) -> None:
+        """Take no new work. Running steps finish and are recorded, and then their runs are released."""
+        self._deadline = min(self._deadline, now() + self._grace)
+        fire(self._draining)
+        self._stopped.set()
+        self._claims.stop()
+        for job in self._capacity.jobs():
+            if job.claim:
+                job.claim.linger = LINGER
+
+    def _maintain(self) -> None:
+        """Hold the locks that show the workflows and series of this worker, and keep the timers of the series set."""
+        # A cluster without queues gives this worker no runs, so leave the locks and the series to the workers of 0.2.0.
+        concurrent.futures.wait(
+            [self._claimer.accepted, self._draining], return_when=concurrent.futures.FIRST_COMPLETED
+        )
+        names = [tag + one.full_name for one in self._workflows for tag in ("", *TAGS)]
+        presence = Presence(self._hawser, names, [timer.lock for timer in self._timers])
+        logged: dict[str, str] = {}  # the last error of each job
+
+        def attempt(job: str, call: Callable[[], object]) -> None:
+            try:
+                if not self._stopped.is_set():
+                    call()
+                logged.pop(job, None)
+            except Exception as error:  # the key function of a limit may raise anything
+                kind = error.code if isinstance(error, HawserError) else type(error).__name__
+                if logged.get(job) != kind:
+                    log.warning(
+                        "the worker cannot %s, retrying: %s",
+                        job,
+                        error,
+                        exc_info=not isinstance(error, HawserError),
+                    )
+                logged[job] = kind
+
+        try:
+            attempt("end its removed series", lambda: end_removed(self._hawser, self._workflows))
+            while not self._stopped.is_set():
+                attempt("announce its workflows", presence.renew)
+                for timer in self._timers:
+                    attempt(f"start the series {timer.series.name!r}", timer.check)
+                self._stopped.wait(
+                    PAUSE - (self._clock() + PAUSE / 2) % PAUSE
+                )  # timers fire first, at whole seconds
+        finally:
+            presence.close()
+
+    def _offer(self) -> Offer | None:
+        offer = self._capacity.offer()
+        # The first call does not wait for work, because _maintain waits for its response.
+        return offer._replace(wait=0) if offer and not self._claimer.accepted.done() else offer
+
+    def _record_start(self, _: object) -> None:
+        self._started_at = self._clock() - (now() - self._created_at)
+
+    def _pause(self, error: HawserError) -> None:
+        log.warning("the worker cannot claim runs, retrying shortly: %s", error)
+        self._claims.pause(PAUSE)
+
+    def _start(self, grant: Grant) -> None:
+        job = Job(grant.own.name, self._known_as(grant.topic)[0])
+        if self._capacity.add(job):
+            in_thread(self._work, job, grant)
+        else:
+            self._claims.finish(grant)
+
+    def _end(self, job: Job, grant: Grant) -> None:
+        with self._claims.changed:
+            self._capacity.remove(job)
+            self._claims.forget(grant)
+
+    def _known_as(self, name: str) -> list[AnyWorkflow]:
+        return [workflow for workflow in self._workflows if name in workflow._names]
+
+    def _work(self, job: Job, grant: Grant) -> None:
+        """Handle a due agent, and release it."""
+        run_counter.set(functools.partial(self._capacity.park, job))
+        try:
+            if job.name.startswith(TIMERS) and STATUS not in grant.version.labels:
+                self._fire_timer(job, grant)
+            elif delay := self._continue(job, grant):
+                postpone(grant.own, delay)
+        except (OwnershipLost, Stopped):
+            pass
+        except BaseException as error:  # raised by the workflow, or by the cluster
+            if not job.is_abandoned:
+                self._report(job, grant, error)
+        finally:
+            if job.claim:
+                job.claim.close()
+            grant.release()
+            self._continue_series(job)
+            self._end(job, grant)
+
+    def _continue_series(self, job: Job) -> None:
+        """Start the missed period that has waited for the end of a job's run."""
+        for timer in self._timers:
+            try:
+                timer.continue_after(job.name)
+            except Exception as error:  # the key function of a limit may raise anything; the timer's next check tries again
+                log.warning(
+                    "the worker cannot start the series %r, retrying: %s", timer.series.name, error
+                )
+
+    def _report(self, job: Job, grant: Grant, error: BaseException) -> None:
+        """Log an error, and avoid a busy loop on a run that cannot be loaded or saved."""
+        if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
+            log.warning("run %r was interrupted by the shutdown", job.name)
+        elif isinstance(error, HawserError) and error.retry != "never":
+            log.warning("retrying run %r shortly: %s", job.name, error)
+        else:
+            log.error("run %r failed", job.name, exc_info=error)
+        if job.claim and job.claim.over.done():
+            self._stopped.wait(PAUSE if isinstance(error, HawserError) else 0)
+        elif grant.own.head == grant.version.number:
+            postpone(grant.own, max(_backoff(grant), PAUSE))
+
+    def _fire_timer(self, job: Job, grant: Grant) -> None:
+        """Start the due runs of a series, or end a series that this worker lacks."""
+        for timer in self._timers:
+            if timer.name == job.name:
+                timer.fire(grant)
+                return
+        end(grant.own)
+
+    def _continue(self, job: Job, grant: Grant) -> float:
+        """Execute a run if it is due and this worker is the right one. Otherwise return the seconds to postpone it."""
+        if any(
+            other.name == job.name and other.claim and not other.claim.over.done()
+            for other in self._capacity.jobs()
+        ):
+            return PAUSE  # the claim has expired in an outage, and the execution in this process will claim the run again
+        if job.workflow in self._capacity.on_shared_loop and is_held_back(
+            job.name.removeprefix(PREFIX)
+        ):
+            return PAUSE  # the code that blocks the loop waits for other runs, so the worker takes only those
+        labels = grant.version.labels
+        journal = Journal(grant.own, lambda: grant.load(_state.decode))
+        job.claim, grant.own._batcher = journal.claim, self._batcher
+        journal.adopt(grant)
+        if (
+            labels.get(STATUS) == CANCELLED and not journal.needs_cleanup
+        ):  # by 0.2.0, or by a process that died halfway
+            cancel_children(journal)
+            journal.save()
+            return 0
+        if (
+            (left := wake_of(labels) - self._clock()) > SKEW
+            and LISTEN not in labels
+            and not _has_stopped_for_file(journal)
+        ):
+            # The cluster offers each waiting run of 0.1.0 for that check.
+            return left if grant.reason == "wake" and (journal.is_old or left < math.inf) else 0
+        found = self._known_as(grant.topic)
+        same = [
+            workflow
+            for workflow in found
+            if not journal.is_old or workflow._code == journal.about.get("code")
+        ]
+        workflow = (same or found)[0]
+        if self._declines(grant, journal, workflow) or not (same or grant.failures >= YIELD):
+            return _backoff(grant)
+        if admit(grant, journal, job.workflow._limit_of(journal.about, strict=False)):
+            self._execute(job, grant, journal, workflow)
+        return 0
+
+    def _execute(self, job: Job, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> None:
+        def on_begin(execution: Execution) -> None:
+            job.execution = execution
+            execution.is_blocking_others = lambda: self._capacity.is_blocking_others(job)
+            execution.draining, execution.signal_delay = self._draining, self._signal_delay
+            if self._stopped.is_set():
+                journal.claim.linger = LINGER
+            self.on_begin(execution)
+
+        def on_over(_: object) -> None:
+            if job.is_abandoned:  # a hung step may block the job's thread forever
+                self.has_left_threads = True
+                journal.claim.own.hold.release()
+                self._end(job, grant)
+
+        journal.claim.over.add_done_callback(on_over)
+        if not self._stopped.is_set():
+            workflow._resume(journal, on_begin, self._runner, retry=False)
+
+    def _declines(self, grant: Grant, journal: Journal, workflow: AnyWorkflow) -> bool:
+        """Report whether this worker's code cannot take the arguments of a run, and log the reason.
+
+        An unknown class or field may be new, or a deploy may have removed it. The worker assumes the latter
+        if the run was in progress before the worker started, or if no other worker has taken the run for long.
+        """
+        state, reason = journal.about, ""
+        if refusal := workflow._refusal_of(state):
+            reason = f"workflow {workflow.name!r} does not accept the run's arguments: {refusal}"
+        elif grant.failures < DECLINE and (
+            "starts" not in state or state.get("started_at", 0) >= self._started_at
+        ):
+            try:
+                for name in state.keys() & {"input", "keywords"}:
+                    values_of(journal.format).check_restorable(name, state)
+            except Invalid as error:
+                reason = f"the run's input{error.detail}"
+        if reason and grant.failures % LOG_EVERY == 0:
+            log.warning("leaving run %r to workers with different code: %s", journal.id, reason)
+        return bool(reason)
+
+
+def _backoff(grant: Grant) -> float:
+    """Return the seconds for which to postpone a run. They begin short, because a postponement hides the run from all workers."""
+    return min(MIN_DELAY * 1.5 ** min(grant.failures, 100), MAX_DELAY)
+
+
+def _has_stopped_for_file(journal: Journal) -> bool:
+    """Report whether a worker of 0.1.0 has stopped a run because the program's file had changed. Such a run is checked again."""
+    asked = (kinds.kind_of(text, record) for text, record in journal.questions.items())
+    return journal.is_old and "starts" not in journal.about and kinds.CHANGED in asked
+
+
+def _release(execution: Execution) -> None:
+    """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
+    steps = ", ".join(map(repr, sorted(execution.running))) or "none"
+    log.warning(
+        "releasing run %r at the end of the grace period; steps without a saved outcome: %s",
+        execution.id,
+        steps,
+    )
+    execution.journal.claim.linger = RELEASE_TIMEOUT
+    execution.hand_over()
