@@ -48,11 +48,8 @@ with extra("a2a"):
     )
     from google.protobuf.json_format import MessageToDict, Parse  # type: ignore[import-untyped]
 
-CONTEXT, STATE, UPDATED = (
-    "a2a.context",
-    "a2a.state",
-    "a2a.updated",
-)  # labels by which listings filter and sort tasks
+# Labels by which listings filter and sort tasks.
+CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"
 ENDED = {
     TaskState.Value(f"TASK_STATE_{name}")
     for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")
@@ -67,9 +64,8 @@ class _Task(Lines):
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent, content_type=_state.JSON)
-        self.seen = self.saved = (
-            0  # the last version that this store has read or saved, and the last that it has saved
-        )
+        # The last version that this store has read or saved, and the last that it has saved.
+        self.seen = self.saved = 0
 
     def get(self, task_id: str) -> StoredTask | None:
         """Return the task with its version, or None if it does not exist."""
@@ -84,7 +80,10 @@ class _Task(Lines):
             )
 
     def save(self, task: Task, may_replace: Callable[[Task | None], bool]) -> TaskVersion:
-        """Save a task if ``may_replace`` accepts the stored task. During that call, ``version`` is the stored task's version."""
+        """Save a task if ``may_replace`` accepts the stored task.
+
+        During that call, ``version`` is the stored task's version.
+        """
         line, labels = (
             line_of(MessageToDict(task)),
             {STATE: str(task.status.state), CONTEXT: _short(task.context_id)},
@@ -178,9 +177,10 @@ class _Tasks:
 
 
 class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
-    """A task store that several servers can share. Each task is a Hawser agent, ``a2a/<owner>/<task id>``.
+    """A task store that several servers can share.
 
-    No server overwrites another server's changes, and no caller sees the tasks of another owner.
+    Each task is a Hawser agent, ``a2a/<owner>/<task id>``. No server overwrites another server's
+    changes, and no caller sees the tasks of another owner.
     """
 
     async def save(
@@ -213,11 +213,16 @@ class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
 class HawserTaskStore(_Tasks, TaskStore):
     """Stores the same tasks as HawserVersionedTaskStore, through the SDK's unversioned interface.
 
-    ``save`` takes no version, so the store detects conflicts against the version that it has seen last.
+    ``save`` takes no version, so the store detects conflicts against the version that it has seen
+    last.
     """
 
     async def save(self, task: Task, context: ServerCallContext) -> None:
-        """Save a task. Raise ConcurrentTaskModificationError if it is cancelled, or another server has changed or ended it."""
+        """Save a task.
+
+        Raise ConcurrentTaskModificationError if it is cancelled, or another server has changed or
+        ended it.
+        """
         entry = self._task(task.id, context)
 
         def may_replace(stored: Task | None) -> bool:
@@ -240,7 +245,10 @@ class HawserTaskStore(_Tasks, TaskStore):
 
 
 class HawserPushNotificationConfigStore(PushNotificationConfigStore):
-    """Stores push notification configurations as lines of the Hawser agents ``a2a-push/<task id>/<owner>``."""
+    """Stores push notification configurations.
+
+    They are the lines of the Hawser agents ``a2a-push/<task id>/<owner>``.
+    """
 
     def __init__(
         self,
@@ -298,7 +306,10 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
     async def delete_info(
         self, task_id: str, context: ServerCallContext, config_id: str | None = None
     ) -> None:
-        """Delete a configuration of the caller. For None delete all of the caller's configurations, with their versions."""
+        """Delete a configuration of the caller.
+
+        For None delete all of the caller's configurations, with their versions.
+        """
         entry = self._lines(task_id, context)
         if config_id is None:
             await _call(entry.delete)
@@ -310,7 +321,10 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
 
 
 def _with_id(task: Task, task_id: str) -> Task:
-    """Set the id of a stored task and of its messages. A copied agent stores the id of the original task."""
+    """Set the id of a stored task and of its messages.
+
+    A copied agent stores the id of the original task.
+    """
     for message in (*task.history, task.status.message):
         if message.task_id and message.task_id == task.id:
             message.task_id = task_id
@@ -345,7 +359,10 @@ def _token_after(sort_key: SortKey) -> str:
 
 
 def _page_start(token: str, sort_keys: list[SortKey]) -> int:
-    """Return the index at which a page starts. A token is the SDK's cursor, a sort key from 0.1.0, or the SDK's encoded id."""
+    """Return the index at which a page starts.
+
+    A token is the SDK's cursor, a sort key from 0.1.0, or the SDK's encoded id.
+    """
     if not token:
         return 0
     if old := re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token):

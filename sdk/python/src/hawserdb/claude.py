@@ -31,7 +31,9 @@ with extra("claude"):
         fold_session_summary,
     )
 
-SUMMARY = "claude.summary"  # labels with the summary as JSON; if it is too long, it is omitted and the SDK reads the transcript
+# Labels with the summary as JSON; if it is too long, it is omitted and the SDK reads the
+# transcript.
+SUMMARY = "claude.summary"
 
 log = logging.getLogger("hawserdb")
 
@@ -39,8 +41,8 @@ log = logging.getLogger("hawserdb")
 class HawserSessionStore(SessionStore):
     """Stores each transcript as a Hawser agent, ``claude/<project_key>/<session_id>``.
 
-    Duplicate entries are detected by their uuid. The SDK derives the project key from the working directory.
-    ``project`` overrides that key, so that a session can be resumed in any directory.
+    Duplicate entries are detected by their uuid. The SDK derives the project key from the working
+    directory. ``project`` overrides that key, so that a session can be resumed in any directory.
     """
 
     def __init__(
@@ -63,7 +65,7 @@ class HawserSessionStore(SessionStore):
         return self._open[self._name_of(key)]
 
     def _below(self, name: str) -> Iterator[tuple[list[str], Version]]:
-        """Yield the remaining name segments and the newest version of each transcript at or below ``name``."""
+        """Yield each transcript at or below ``name``: its remaining segments and newest version."""
         for agent in self._db.agents(name):
             if agent.version:
                 yield agent.name.removeprefix(name).strip("/").split("/"), agent.version
@@ -77,7 +79,10 @@ class HawserSessionStore(SessionStore):
         """Return a transcript, or None if it does not exist."""
         lines = await _call(self._transcript(key).read)
         if lines is None and not self._project and not key.get("subpath"):
-            hint = "if the session started in another directory, pass that directory's project key to HawserSessionStore as project="
+            hint = (
+                "if the session started in another directory, "
+                "pass that directory's project key to HawserSessionStore as project="
+            )
             log.warning(
                 "project %r has no session %r; %s", key["project_key"], key["session_id"], hint
             )
@@ -105,7 +110,10 @@ class HawserSessionStore(SessionStore):
         return summaries
 
     async def delete(self, key: SessionKey) -> None:
-        """Delete a transcript with all of its versions. For a session, also delete the transcripts of its subagents."""
+        """Delete a transcript with all of its versions.
+
+        For a session, also delete the transcripts of its subagents.
+        """
         await _call(self._delete, key)
 
     def _delete(self, key: SessionKey) -> None:
@@ -130,9 +138,8 @@ class _Transcript(Lines):
 
     def __init__(self, agent: Agent) -> None:
         super().__init__(agent)
-        self._indexed_lines: list[bytes] | None = (
-            None  # the lines from which _ids and _summary were computed
-        )
+        # The lines from which _ids and _summary were computed.
+        self._indexed_lines: list[bytes] | None = None
         self._ids: set[Any] = set()
         self._summary: SessionSummaryEntry | None = None
 
@@ -143,9 +150,8 @@ class _Transcript(Lines):
             if lines is not self._indexed_lines:
                 self._ids, self._summary = set(), None
                 self._take(key, [json.loads(line) for line in lines])
-            self._indexed_lines = (
-                None  # invalidate the cache, in case an entry cannot be serialized
-            )
+            # Invalidate the cache, in case an entry cannot be serialized.
+            self._indexed_lines = None
             new = self._take(key, entries)
             self._indexed_lines = lines + [line_of(entry) for entry in new] if new else lines
             return self._indexed_lines if new else None
@@ -170,7 +176,10 @@ class _Transcript(Lines):
 
 
 def _entry(line: bytes, session_id: str) -> SessionStoreEntry:
-    """Parse an entry of a session. In a copied transcript the stored ``sessionId`` names the original, so it is replaced."""
+    """Parse an entry of a session.
+
+    In a copied transcript the stored ``sessionId`` names the original, so it is replaced.
+    """
     entry = json.loads(line)
     if "sessionId" in entry:
         entry["sessionId"] = session_id

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Starts a node on this machine: ``python -m hawserdb.dev``. The arguments are those of ``hawser dev``."""
+"""Starts a node on this machine: ``python -m hawserdb.dev``.
+
+The arguments are those of ``hawser dev``.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ from ._base.program import find_program
 
 
 def binary() -> str:
-    """Return the path of the ``hawser`` binary, from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH."""
+    """Return the path of the ``hawser`` binary.
+
+    It comes from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH.
+    """
     return find_program()
 
 

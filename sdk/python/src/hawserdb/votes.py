@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transactions on which the owners of agents vote: the initiator's side and the participant's side."""
+"""Transactions on which the owners of agents vote, for initiators and participants."""
 
 from ._agents.votes import TxnRequest
 from ._base.public import publish

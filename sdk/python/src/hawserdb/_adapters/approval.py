@@ -3,8 +3,9 @@
 
 """Asks a person about tool calls, in the same way for all adapters.
 
-A framework evaluates its approval rule again in each replay, and the result may differ. So the journal takes precedence
-over the rule: a call with a recorded question gets that question, and a call that ran without a question gets none.
+A framework evaluates its approval rule again in each replay, and the result may differ. So the
+journal takes precedence over the rule: a call with a recorded question gets that question, and a
+call that ran without a question gets none.
 
 The entry of a question in the run's field ``asked`` identifies the call:
 
@@ -84,9 +85,8 @@ class ToolCall:
 class _Progress:
     """The questions about tool calls that a replay has reached in one scope."""
 
-    counts: collections.Counter[str] = dataclasses.field(
-        default_factory=collections.Counter
-    )  # by text without a number
+    # The counts by the question's text without its number.
+    counts: collections.Counter[str] = dataclasses.field(default_factory=collections.Counter)
     reached: set[str] = dataclasses.field(default_factory=set)
 
 
@@ -103,7 +103,10 @@ class Approvals:
             self._progress = _progress.setdefault(self._scope, _Progress())
 
     def recorded(self, call: ToolCall) -> Recorded:
-        """Return what the journal contains for a call. A question counts even if a deploy has changed the arguments."""
+        """Return what the journal contains for a call.
+
+        A question counts even if a deploy has changed the arguments.
+        """
         with self._journal.changing:
             waiting = [text for text in self._journal.questions if self._belongs_to(text, call)]
             if not self._has_run(call):
@@ -114,7 +117,8 @@ class Approvals:
                 )
             if any(self._is_identified(text) or self._answer_to(text) == YES for text in waiting):
                 return Recorded.QUESTION
-            # An old refusal and an outcome may belong to two calls with one id. Either way, no tool is called.
+            # An old refusal and an outcome may belong to two calls with one id. Either way, no tool
+            # is called.
             return Recorded.NOTHING if waiting else Recorded.OUTCOME
 
     def allows(self, call: ToolCall) -> bool:
@@ -140,10 +144,11 @@ class Approvals:
             return self._scope.next_record(self._scope.prefix + key)
 
     def has_skipped_question(self, call: ToolCall) -> bool:
-        """Report whether the workflow's own question may have held a call back, and a replay has not reached that question.
+        """Report whether the workflow's own question may have held a call back.
 
-        The model's request for the call must come from a record. The call has then not begun, although a branch that waits
-        for the agent has asked something later, as it does for an interrupt of the framework.
+        This applies only to a question that the replay has not reached. The model's request for the
+        call must come from a record. The call has then not begun, although a branch that waits for
+        the agent has asked something later, as it does for an interrupt of the framework.
         """
         with self._journal.changing:
             if not self._journal.questions or any(self.next_record(key) for key in call.keys):
@@ -153,9 +158,8 @@ class Approvals:
 
     def _is_skipped(self, text: str, branches: Container[str]) -> bool:
         name = name_of_question(text)
-        entry = self._journal.about.get("asked", {}).get(
-            name
-        )  # only the program's questions have entries
+        # Only the program's questions have entries.
+        entry = self._journal.about.get("asked", {}).get(name)
         if entry is None or name in self._scope.reached or "call" in entry or is_approval(text):
             return False
         return entry.get("step", "") == self._scope.outer and label_of(entry) in branches
@@ -186,9 +190,8 @@ class Approvals:
             yield
         finally:
             with self._journal.changing:
-                if is_new and name_of_question(text) in self._journal.about.get(
-                    "asked", ()
-                ):  # formats before 4 have no entries
+                if is_new and name_of_question(text) in self._journal.about.get("asked", ()):
+                    # Formats before 4 have no entries.
                     self._journal.note_asked(
                         name_of_question(text),
                         {"call": call.digest, "repeats": self._repeats(call)},
@@ -206,7 +209,7 @@ class Approvals:
         )
 
     def _belongs_to(self, text: str, call: ToolCall) -> bool:
-        """Report whether a recorded question is about a call, and the replay has not reached that question."""
+        """Report whether a recorded question is about a call, and is unreached in the replay."""
         entry = self._entry(text)
         if text in self._progress.reached or (entry and entry.get("step", "") != self._scope.outer):
             return False
@@ -215,7 +218,10 @@ class Approvals:
         return bool(entry["call"] == call.digest and entry["repeats"] <= self._repeats(call))
 
     def _repeats_refusal(self, call: ToolCall) -> bool:
-        """Report whether a call equals a refused call. The adapter for OpenAI, which names the agent, asks again instead."""
+        """Report whether a call equals a refused call.
+
+        The adapter for OpenAI, which names the agent, asks again instead.
+        """
         last = self._question_number(call, self._progress.counts[call.question])
         return call.agent is None and last in self._progress.reached and self._answer_to(last) == NO
 

@@ -14,9 +14,8 @@ from collections.abc import Callable
 from typing import Generic, Protocol, TypeVar
 
 MAX_ENTRIES = 256
-MAX_BYTES = (
-    32 << 20
-)  # total size of the newest states; the decoded objects may take several times as much
+# Total size of the newest states; the decoded objects may take several times as much.
+MAX_BYTES = 32 << 20
 
 
 class Sized(Protocol):
@@ -29,7 +28,7 @@ T = TypeVar("T", bound=Sized)
 
 
 class LRUCache(Generic[T]):
-    """Holds one object per agent: all objects that are still referenced, and the most recently used ones.
+    """Holds one object per agent, while it is referenced or among the most recently used.
 
     ``make`` creates the object for an agent name.
     """

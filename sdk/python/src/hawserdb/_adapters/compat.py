@@ -22,7 +22,10 @@ class StreamingHandler:
     """Implements LangChain's protocol ``_StreamingCallbackHandler``."""
 
     def tap_output_iter(self, run_id: UUID, output: Any) -> Any:
-        """Return the output unchanged. LangChain streams a model only if a handler has the two tap methods."""
+        """Return the output unchanged.
+
+        LangChain streams a model only if a handler has the two tap methods.
+        """
         return output
 
     tap_output_aiter = tap_output_iter

@@ -3,16 +3,19 @@
 
 """Records the changes that steps make to an agent's context, and reapplies them on replay.
 
-Parallel steps share one object, so a change cannot always be attributed to one step. Each object therefore has one chain
-of changes. A step that ends saves all changes since the last saved one with its outcome, and a replay applies the chain in order.
+Parallel steps share one object, so a change cannot always be attributed to one step. Each object
+therefore has one chain of changes. A step that ends saves all changes since the last saved one with
+its outcome, and a replay applies the chain in order.
 
-A step's attachment maps the name of each object to "last", the id of the newest change, and its own "changes". A change has:
+A step's attachment maps the name of each object to "last", the id of the newest change, and its own
+"changes". A change has:
 
     id, after     its id, and the id of the previous change
     patch         see _patch
     error         instead of a patch, what could not be recorded
     authors       the steps that may have made it
-    repeated      the tool and the location, if the change may repeat one that an interrupted attempt has made
+    repeated      the tool and the location, if the change may repeat one that an interrupted
+                  attempt has made
 """
 
 from __future__ import annotations
@@ -37,12 +40,15 @@ from ..durable import AsyncRun, Run
 from ..durable._driver.policy import Policy
 from ..durable._journal.journal import untagged
 
-FORMAT = 3  # the first run format that ignores instructions and stops at a change that cannot be recorded
-ATTRIBUTION_BUDGET = 0.1  # seconds that a step may spend on snapshots that distinguish its changes from those of parallel steps
-SETTLE_ITERATIONS = (
-    20  # event loop iterations in which a framework calls its hooks for a step that has returned
-)
-CANCEL_TIMEOUT = 1.0  # seconds that a cancelled caller waits for its call to end, so that the changes are reverted first
+# The first run format that ignores instructions and stops at a change that cannot be recorded.
+FORMAT = 3
+# Seconds that a step may spend on snapshots that distinguish its changes from those of parallel
+# steps.
+ATTRIBUTION_BUDGET = 0.1
+# Event loop iterations in which a framework calls its hooks for a step that has returned.
+SETTLE_ITERATIONS = 20
+# Seconds that a cancelled caller waits for its call to end, so that the changes are reverted first.
+CANCEL_TIMEOUT = 1.0
 DEFAULT_POLICY = Policy()
 
 Change = dict[str, Any]
@@ -51,12 +57,15 @@ log = logging.getLogger("hawserdb")
 
 
 def ignores_instructions(run: Run) -> bool:
-    """Report whether the arguments of a model's step exclude instructions. Runs that 0.2.0 or 0.1.0 started include them."""
+    """Report whether the arguments of a model's step exclude instructions.
+
+    Runs that 0.2.0 or 0.1.0 started include them.
+    """
     return run._execution.journal.format >= FORMAT
 
 
 class _Contexts:
-    """The tracked objects of one execution, and the changes that earlier executions have recorded."""
+    """The tracked objects of one execution, and the recorded changes of earlier executions."""
 
     def __init__(
         self, records: Mapping[str, Mapping[str, Any]], detached: Sequence[Mapping[str, Any]]
@@ -64,9 +73,8 @@ class _Contexts:
         self.lock = threading.RLock()
         self.trackers: dict[int, _Tracker] = {}
         self.values = Values(keep_subclasses=True)
-        self.saving: concurrent.futures.Future[None] | None = (
-            None  # done when the last step that ended has returned
-        )
+        # Done when the step that ended last has returned.
+        self.saving: concurrent.futures.Future[None] | None = None
         self.outer_steps = {record["in"] for record in records.values() if "in" in record}
         parts = [
             part for record in records.values() for part in record.get("attached", {}).values()
@@ -74,7 +82,8 @@ class _Contexts:
         self.recorded: dict[str, Change] = {
             change["id"]: change for part in parts for change in part.get("changes", ())
         }
-        # A step that runs again loses its attachment. The changes in it stay if other steps have built on them.
+        # A step that runs again loses its attachment. The changes in it remain if other steps have
+        # built on them.
         lost = {
             change["id"]: change
             for attached in detached
@@ -111,16 +120,18 @@ class _Tracker:
         self._contexts, self.root, self._reader = contexts, root, reader
         self.last = ""
         self.attempts: dict[TrackedStep, _Attempt] = {}
-        self._baseline: Snapshot | None = (
-            None  # the object after the last change; None while no step runs
-        )
+        # The object after the last change; None while no step runs.
+        self._baseline: Snapshot | None = None
         self._observed: Snapshot | None = None
         self._authors: set[_Attempt] = set()
         self._unsaved: list[Change] = []
         self._fingerprints: dict[str, set[str]] = {}  # by author
 
     def begin(self, step: TrackedStep, key: str) -> None:
-        """Start an attempt. The changes of a failed attempt are reverted, unless other steps may depend on them."""
+        """Start an attempt.
+
+        The changes of a failed attempt are reverted, unless other steps may depend on them.
+        """
         failed = self.attempts.get(step)
         if failed and not self.revert(step):
             self.flush()
@@ -136,7 +147,7 @@ class _Tracker:
             attempt.is_alone = len(self.attempts) == 1
 
     def revert(self, step: TrackedStep) -> bool:
-        """Revert the changes of an attempt if no other step has overlapped it, and report whether it did."""
+        """Revert an attempt's changes unless another step overlapped it; report whether it did."""
         is_alone = self.attempts[step].is_alone
         if is_alone and self._baseline:
             self._baseline.revert()
@@ -222,9 +233,8 @@ class _Tracker:
         self._note(change)
         if not skip:
             _patch.apply(self.root, change.get("patch", []), self._reader, self._contexts.values)
-        if (
-            self.attempts
-        ):  # an outer step runs again, and the change contains what that step has done up to here
+        if self.attempts:
+            # An outer step runs again, and the change contains what that step has done up to here.
             self.rebase()
             for attempt in self.attempts.values():
                 attempt.is_alone = False
@@ -242,7 +252,8 @@ class _Tracker:
 class TrackedStep:
     """One step that can change an agent's context.
 
-    ``label`` names the step in errors, such as ``tool 'pay'``. ``roots`` are the objects to track, by their names in errors.
+    ``label`` names the step in errors, such as ``tool 'pay'``. ``roots`` are the objects to track,
+    by their names in errors.
     """
 
     def __init__(self, run: Run | AsyncRun, label: str, **roots: Any) -> None:
@@ -307,9 +318,8 @@ class TrackedStep:
         """Run the step in a coroutine workflow, and return its result."""
 
         loop = asyncio.get_running_loop()
-        calling: list[
-            asyncio.Future[None]
-        ] = []  # one for the current attempt, unless it has failed
+        # Holds one future for the current attempt, unless that attempt has failed.
+        calling: list[asyncio.Future[None]] = []
         is_cancelled = False
 
         async def attempt(*args: Any) -> Any:
@@ -323,9 +333,8 @@ class TrackedStep:
                 calling.clear()
                 if is_cancelled and not isinstance(error, Exception) and not self._has_returned:
                     for tracker in self._running():
-                        tracker.revert(
-                            self
-                        )  # a replay does not see the changes of a cancelled step
+                        # A replay does not see the changes of a cancelled step.
+                        tracker.revert(self)
                 elif self._has_returned and not isinstance(error, Exception):
                     self._leave()
                 raise
@@ -344,7 +353,8 @@ class TrackedStep:
             raise
         finally:
             self._has_returned = True
-            if not calling:  # otherwise the call outlives its caller, and its changes are still saved with its outcome
+            # A running call outlives its caller, and its changes are still saved with its outcome.
+            if not calling:
                 self._leave()
             self._end_turn(
                 loop, SETTLE_ITERATIONS if self._contexts.saving and not loop.is_closed() else 0
@@ -380,15 +390,14 @@ class TrackedStep:
         key = self._execution.scope().outer
         with self._contexts.lock:
             for name, tracker in self._trackers.items():
-                if (
-                    key not in self._contexts.outer_steps
-                ):  # parallel branches may not have replayed all of their steps yet
+                if key not in self._contexts.outer_steps:
+                    # Parallel branches may not have replayed all of their steps yet.
                     self._apply(name, tracker.missing(tracker.newest()))
                 tracker.begin(self, key)
 
     @types.coroutine
     def _attributed(self, awaitable: Awaitable[Any]) -> Generator[Any, Any, Any]:
-        """Await a step's function, and attribute the changes between two of its suspensions to the step."""
+        """Await a step's function, and attribute to it the changes between its suspensions."""
         generator = awaitable.__await__()
         advance: Callable[[Any], Any] = generator.send
         received: Any = None
@@ -407,7 +416,7 @@ class TrackedStep:
                 advance, received = generator.throw, error
 
     def _observe(self, author: TrackedStep | None) -> bool:
-        """Observe the objects that the step shares with parallel steps, and report whether there are any."""
+        """Observe the objects that are shared with parallel steps; report whether any exist."""
         started, is_shared = time.thread_time(), False
         for tracker in self._running():
             if len(tracker.attempts) > 1:
@@ -417,7 +426,10 @@ class TrackedStep:
         return is_shared
 
     def _take_turn(self) -> concurrent.futures.Future[None] | None:
-        """Return the turn of the step that ended last. Steps save one at a time, so that the saved chain has no gap."""
+        """Return the turn of the step that ended last.
+
+        Steps save one at a time, so that the saved chain has no gap.
+        """
         with self._contexts.lock:
             if self._has_returned:
                 return None
@@ -431,9 +443,8 @@ class TrackedStep:
             self._turn.set_result(None)
 
     def _leave(self) -> None:
-        self._observe(
-            None
-        )  # a step without an outcome may have made changes, which a parallel step saves
+        # A step without an outcome may have made changes, which a parallel step saves.
+        self._observe(None)
         for tracker in self._running():
             tracker.leave(self)
 
@@ -462,24 +473,32 @@ class TrackedStep:
                 self._fail(f"cannot replay the changes of {self.label}: {name}{error.detail}")
 
     def _check(self, name: str, change: Change) -> bool:
-        """Report whether to apply a change. Stop the run if the change is incomplete or needs a person's decision."""
+        """Report whether to apply a change.
+
+        Stop the run if the change is incomplete or needs a person's decision.
+        """
         if "error" in change:
             label, location = change["error"]
             self._fail(
                 f"{label} changed {name}{location}, which cannot be recorded. "
-                "Create such values before the agent runs, or keep them out of the context, and start a new run"
+                "Create such values before the agent runs, or keep them out of the context, "
+                "and start a new run"
             )
         if "repeated" not in change or self._execution.journal.format < FORMAT:
             return True
         label, location = change["repeated"]
         question = (
-            f"{name}{location} may have been changed twice, because {label} was repeated after parallel steps had recorded "
+            f"{name}{location} may have been changed twice, "
+            f"because {label} was repeated after parallel steps had recorded "
             f"the {name}. Apply the changes of the repeated call, or skip them? ({change['id']})"
         )
         return bool(self._execution.ask(kinds.CONTEXT, question, ["apply", "skip"]) == "apply")
 
     def _fail(self, message: str) -> None:
-        """Fail the run. A run that 0.2.0 or 0.1.0 started continues, as it does on their workers."""
+        """Fail the run.
+
+        A run that 0.2.0 or 0.1.0 started continues, as it does on their workers.
+        """
         if self._execution.journal.format >= FORMAT:
             self._execution.fail(Invalid(message))
         log.warning("run %r: %s", self._execution.id, message)

@@ -19,14 +19,15 @@ from .segment import is_saved_as, savable, segment_of, text_of
 
 CONTENT_TYPE = "application/jsonl"
 MAX_NAME = 512  # bytes in an agent's name
-EMPTY, HASHED = (
-    "%",
-    "%-",
-)  # the segment for an empty id, and the prefix of a hashed id; segment_of never returns either
+# The segment for an empty id, and the prefix of a hashed id; segment_of never returns either.
+EMPTY, HASHED = "%", "%-"
 
 
 def name_of(prefix: str, *ids: str) -> str:
-    """Return an agent name with one segment per id. An id that does not fit into a name is replaced by its hash."""
+    """Return an agent name with one segment per id.
+
+    An id that does not fit into a name is replaced by its hash.
+    """
     name = prefix
     for text in ids:
         try:
@@ -40,7 +41,7 @@ def name_of(prefix: str, *ids: str) -> str:
 
 
 def id_in(parent: str, name: str, *hints: str | None) -> str | None:
-    """Return the id for which ``name_of(parent, id)`` is the agent ``name``, or None if no such id is known.
+    """Return the id for which ``name_of(parent, id)`` is ``name``, or None if none is known.
 
     A hash cannot be reversed, so ``hints`` are tried too. A stored id is only a hint, because
     the state may have been copied from another agent.
@@ -54,7 +55,10 @@ def id_in(parent: str, name: str, *hints: str | None) -> str | None:
 
 
 def line_of(value: Any) -> bytes:
-    """Encode a value as a line of JSON. A lone surrogate is escaped, and NaN is written in the form that Python reads."""
+    """Encode a value as a line of JSON.
+
+    A lone surrogate is escaped, and NaN is written in the form that Python reads.
+    """
     try:
         return _state.encode(value)[0]
     except Invalid:
@@ -68,10 +72,11 @@ def line_of(value: Any) -> bytes:
 
 
 class Lines:
-    """Thread-safe access to the lines of an agent. Lines that other processes add concurrently are preserved.
+    """Thread-safe access to the lines of an agent.
 
-    With ``begins_empty``, a new agent gets an empty first version. Several processes can then create the agent
-    concurrently during an outage, and each can determine whether its own lines were saved.
+    Lines that other processes add concurrently are preserved. With ``begins_empty``, a new agent
+    gets an empty first version. Several processes can then create the agent concurrently during an
+    outage, and each can determine whether its own lines were saved.
     """
 
     def __init__(
@@ -80,25 +85,33 @@ class Lines:
         self._agent, self._content_type = agent, content_type
         self._begins_empty = begins_empty
         self.turn = threading.RLock()
-        """Held during each call. Hold it to make several calls without interference from other threads."""
-        self._lines: list[
-            bytes
-        ] = []  # the lines of the handle's current version; never modified in place
+        """Held during each call.
+
+        Hold it to make several calls without interference from other threads.
+        """
+        # The lines of the handle's current version; never modified in place.
+        self._lines: list[bytes] = []
         self.size = 0
         """The size of the lines in bytes."""
 
     @property
     def version(self) -> int:
-        """The version of the cached lines, or 0 for none. It does not change while the caller holds ``turn``."""
+        """The version of the cached lines, or 0 for none.
+
+        It does not change while the caller holds ``turn``.
+        """
         return self._agent.head
 
     def read(self) -> list[bytes] | None:
-        """Return the newest lines, or None if the agent does not exist. The caller must not modify them."""
+        """Return the newest lines, or None if the agent does not exist.
+
+        The caller must not modify them.
+        """
         lines, version = self.read_version()
         return lines if version else None
 
     def read_version(self) -> tuple[list[bytes], int]:
-        """Return the newest lines and their version number, which is 0 if the agent does not exist."""
+        """Return the newest lines and their version, which is 0 if the agent does not exist."""
         with self.turn:
             self._refresh()
             return self._lines, self._agent.head
@@ -121,9 +134,9 @@ class Lines:
     def _create_empty(self) -> None:
         """Create the agent without lines, or raise Conflict if it exists.
 
-        If the response to a creating save is lost, the save may still be applied after another process deletes the
-        agent. That is harmless for an empty state. The request therefore needs no idempotency key, and a retry
-        fails immediately because the agent exists.
+        If the response to a creating save is lost, the save may still be applied after another
+        process deletes the agent. That is harmless for an empty state. The request therefore needs
+        no idempotency key, and a retry fails immediately because the agent exists.
         """
         agent = self._agent
         headers = {
@@ -140,10 +153,11 @@ class Lines:
         labels: Callable[[], Mapping[str, str]] = dict,
         beside: Callable[[], Sequence[Saving]] = tuple,
     ) -> None:
-        """Save the lines that ``edit`` returns, or nothing for None. ``edit`` is called again if its input was stale.
+        """Save the lines that ``edit`` returns, or nothing for None.
 
-        ``labels`` returns the labels for the result of the last call of ``edit``. ``beside`` returns saves of other
-        agents, which are committed atomically with this save.
+        ``edit`` is called again if its input was stale. ``labels`` returns the labels for the
+        result of the last call of ``edit``. ``beside`` returns saves of other agents, which are
+        committed atomically with this save.
         """
         with self.turn:
             if not self._agent.head:
@@ -174,7 +188,10 @@ class Lines:
                     return
 
     def delete(self, is_wanted: Callable[[list[bytes]], bool] = lambda _: True) -> bool:
-        """Delete the agent and all its versions if ``is_wanted`` accepts its lines. Report whether it accepted them."""
+        """Delete the agent and all its versions if ``is_wanted`` accepts its lines.
+
+        Report whether it accepted them.
+        """
         with self.turn:
             self._refresh()
             while is_wanted(self._lines):

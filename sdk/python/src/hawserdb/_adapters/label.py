@@ -11,7 +11,10 @@ PART, MAX_PARTS = 512, 8  # bytes per label, and labels per text
 
 
 def labels_of(name: str, text: str) -> dict[str, str]:
-    """Split ASCII text into the labels ``name-0``, ``name-1`` and so on. Return no labels if the text is too long."""
+    """Split ASCII text into the labels ``name-0``, ``name-1`` and so on.
+
+    Return no labels if the text is too long.
+    """
     parts = [text[i : i + PART] for i in range(0, len(text), PART)]
     return {f"{name}-{i}": part for i, part in enumerate(parts)} if len(parts) <= MAX_PARTS else {}
 

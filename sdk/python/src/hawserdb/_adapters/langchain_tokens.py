@@ -20,7 +20,10 @@ NO_STREAM = "nostream"  # LangGraph's tag for a model whose text is not for user
 
 
 class ModelCalls:
-    """Writes the text of one step's model calls in the order of their starts, so that parallel calls do not interleave."""
+    """Writes the text of one step's model calls in the order of their starts.
+
+    Parallel calls therefore do not interleave.
+    """
 
     def __init__(self, text: TextStream) -> None:
         self.text = text
@@ -54,8 +57,9 @@ class ModelCalls:
 
 
 class TokenHandler(StreamingHandler, BaseCallbackHandler):
-    """Makes chat models stream. ``find`` selects the step for the metadata of a call, or returns None to ignore the call.
+    """Makes chat models stream.
 
+    ``find`` selects the step for the metadata of a call, or returns None to ignore the call.
     ``on_hidden`` receives the whole text of each model that has the tag ``nostream``.
     """
 

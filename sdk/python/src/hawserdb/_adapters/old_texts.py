@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Reads the questions of runs that 0.4.0 or an earlier release has recorded. Only their texts name the tool call."""
+"""Reads the questions of runs that 0.4.0 or an earlier release has recorded.
+
+Only their texts name the tool call.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ def is_approval(question: str) -> bool:
 
 
 def names_call(question: str, tool: str | None, call_id: str | None) -> bool:
-    """Report whether a question asks for the approval of a call, whatever its agent and arguments are."""
+    """Report whether a question asks to approve a call, with any agent and arguments."""
     return (
         printable(f" ({call_id}). Allow it?") in question
         and printable(f" wants to call {tool} with ") in question

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Checks that the installed release of a library has the private parts that an adapter patches or reads."""
+"""Checks that an installed library has the private parts that an adapter patches or reads."""
 
 from __future__ import annotations
 
@@ -31,14 +31,18 @@ class Release:
     oldest: str = ""
     """The oldest tested release. The default is the minor release of ``tested``."""
     warns: bool = True
-    """Whether a newer minor release causes a warning. It is false for libraries that a framework installs."""
+    """Whether a newer minor release causes a warning.
+
+    It is false for libraries that a framework installs.
+    """
     _has_warned: bool = dataclasses.field(default=False, init=False)
 
     @contextlib.contextmanager
     def checked(self, parts: Mapping[str, str]) -> Iterator[None]:
-        """Wrap an adapter's imports, and then call :meth:`check`. A failed import raises the same error as a missing part.
+        """Wrap an adapter's imports, and then call :meth:`check`.
 
-        The error of a package that is not installed passes through, so that ``extra`` adds its advice.
+        A failed import raises the same error as a missing part. The error of a package that is not
+        installed passes through, so that ``extra`` adds its advice.
         """
         try:
             yield
@@ -54,13 +58,14 @@ class Release:
         self.check(parts)
 
     def check(self, parts: Mapping[str, str]) -> None:
-        """Raise ImportError unless the library has all parts. Log one warning if it is newer than the tested release.
+        """Raise ImportError unless the library has all parts.
 
-        Each key is the dotted name of a part. A name after a function, as in ``Queue.__init__._items``, is a parameter,
-        local variable, attribute or string in the code of that function.
+        Log one warning if it is newer than the tested release. Each key is the dotted name of a
+        part. A name after a function, as in ``Queue.__init__._items``, is a parameter, local
+        variable, attribute or string in the code of that function.
 
-        The value lists the names of the part's first parameters, and is empty if the adapter does not depend on them.
-        For a string constant, the value is "=" and the expected string.
+        The value lists the names of the part's first parameters, and is empty if the adapter does
+        not depend on them. For a string constant, the value is "=" and the expected string.
         """
         for path, expected in parts.items():
             try:
@@ -72,7 +77,8 @@ class Release:
         if self.warns and not self._has_warned and self._is_newer():
             self._has_warned = True
             log.warning(
-                "Hawser's adapter depends on internals of %s, and was tested with %s, not %s. If you see faults: %s",
+                "Hawser's adapter depends on internals of %s, and was tested with %s, not %s. "
+                "If you see faults: %s",
                 *(self.framework, self.tested, self._installed(), self._advice()),
             )
 
@@ -82,7 +88,7 @@ class Release:
             raise self._unsupported("this minor release is not tested")
 
     def is_at_least(self, release: str) -> bool:
-        """Report whether the installed release must have the parts that a minor release has added."""
+        """Report whether the installed release must have the parts that a minor release added."""
         installed = self._installed()
         return installed is None or _minor(installed) >= _minor(release)
 
@@ -96,14 +102,18 @@ class Release:
             return None
 
     def _advice(self) -> str:
-        return f"upgrade hawserdb, or install the tested release: pip install {self.distribution}=={self.tested}"
+        return (
+            "upgrade hawserdb, or install the tested release: "
+            f"pip install {self.distribution}=={self.tested}"
+        )
 
     def _unsupported(self, problem: object) -> UnsupportedRelease:
         major, minor = _minor(self.tested)
         installed = f"{self.framework} {self._installed() or '(unknown release)'}"
         tested = f"{self.distribution}>={self.oldest or f'{major}.{minor}'},<{major}.{minor + 1}"
         return UnsupportedRelease(
-            f"Hawser's adapter does not work with {installed}: {problem}. The tested range is {tested}; {self._advice()}"
+            f"Hawser's adapter does not work with {installed}: {problem}. "
+            f"The tested range is {tested}; {self._advice()}"
         )
 
 
@@ -115,13 +125,11 @@ def _problem_of(path: str, expected: str) -> str | None:
         function = inspect.unwrap(owner)
         if not inspect.isfunction(function):
             return f"{path} is missing"
-        is_patched = (
-            function.__module__.partition(".")[0] != path.partition(".")[0]
-        )  # as by a tracer, which hides the code
+        # A tracer, for example, patches a function and so hides its code.
+        is_patched = function.__module__.partition(".")[0] != path.partition(".")[0]
         return None if is_patched or name in _names_in(function.__code__) else f"{path} is missing"
-    if name in getattr(
-        owner, "__dataclass_fields__", ()
-    ):  # a field without a default is not an attribute of its class
+    if name in getattr(owner, "__dataclass_fields__", ()):
+        # A field without a default is not an attribute of its class.
         return None
     if not hasattr(owner, name):  # neither is an attribute that is only declared
         return (
@@ -132,9 +140,8 @@ def _problem_of(path: str, expected: str) -> str | None:
     part = getattr(owner, name)
     if expected.startswith("="):
         return None if part == expected[1:] else f"the value of {path} has changed"
-    if not expected or getattr(part, "__module__", "").startswith(
-        "hawserdb."
-    ):  # a patch passed this check before
+    if not expected or getattr(part, "__module__", "").startswith("hawserdb."):
+        # A patch passed this check before.
         return None
     if name not in vars(owner):
         return f"{path} is missing"

@@ -11,9 +11,8 @@ from urllib.parse import quote, unquote
 from .._base.errors import NotFound
 from .._store.agent import Client
 
-PLAIN = (
-    " !$&'()*+,:;=@|~"  # characters that are not escaped, in addition to letters, digits and "_.-"
-)
+# Characters that are not escaped, in addition to letters, digits and "_.-".
+PLAIN = " !$&'()*+,:;=@|~"
 
 
 def segment_of(text: str) -> str:
@@ -30,7 +29,8 @@ def text_of(segment: str) -> str:
 def savable(hawser: Client, name: str) -> str:
     """Return the name under which an agent is saved. TypeScript has the same rule.
 
-    Nodes refuse a new name that ends in a space, so that space becomes %20, unless an earlier release has saved the agent.
+    Nodes refuse a new name that ends in a space, so that space becomes %20, unless an earlier
+    release has saved the agent.
     """
     if not name.endswith(" "):
         return name

@@ -14,7 +14,10 @@ MAX_PIECE = 8 << 10  # characters of one chunk; JSON needs up to six bytes for a
 
 
 class TextStream:
-    """The text that readers show for one step. Writes never wait, because the model's response is in memory anyway."""
+    """The text that readers show for one step.
+
+    Writes never wait, because the model's response is in memory anyway.
+    """
 
     def __init__(self) -> None:
         self._pieces: list[str] = []
@@ -34,7 +37,10 @@ class TextStream:
             self._add(encode_chunk(piece))
 
     def replace(self, text: str) -> None:
-        """Make readers show exactly ``text``. They get a reset unless it continues the text that they show."""
+        """Make readers show exactly ``text``.
+
+        They get a reset unless it continues the text that they show.
+        """
         shown, text, self._halves = "".join(self._pieces), well_formed(text), Halves()
         if not text.startswith(shown):
             self._reset()
@@ -43,7 +49,10 @@ class TextStream:
 
 
 class StepText(TextStream):
-    """The text of the step of a durable run that creates this object. A full stream does not fail that step."""
+    """The text of the step of a durable run that creates this object.
+
+    A full stream does not fail that step.
+    """
 
     def __init__(self) -> None:
         super().__init__()

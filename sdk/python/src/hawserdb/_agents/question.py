@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Questions between agents. Each question is sent once, even if another process retries the step."""
+"""Questions between agents.
+
+Each question is sent once, even if another process retries the step.
+"""
 
 from __future__ import annotations
 
@@ -27,9 +30,10 @@ MAX_CONSUMED = 100  # messages per save
 class Questions:
     """Tracks the questions that an agent asks between two saves.
 
-    A question's id is derived from the version on which the step builds, from its content, and from the number of
-    equal questions answered since that version. A process that retries the step therefore finds the question that
-    the failed process sent. All languages use the same labels, but not the same ids.
+    A question's id is derived from the version on which the step builds, from its content, and from
+    the number of equal questions answered since that version. A process that retries the step
+    therefore finds the question that the failed process sent. All languages use the same labels,
+    but not the same ids.
     """
 
     def __init__(self, own: Owned, ensure_version: Callable[[], None] = lambda: None) -> None:
@@ -82,9 +86,8 @@ class Questions:
                     return answer
                 if now() < end:
                     self._check_answerer(to)
-        return await find(
-            0
-        )  # an answer may have arrived in time while this process was paused or disconnected
+        # An answer may have arrived in time while this process was paused or disconnected.
+        return await find(0)
 
     def _send(self, to: str, payload: bytes, session: str) -> None:
         """Send a question. The session id deduplicates a question that was already sent."""
@@ -115,7 +118,7 @@ class Questions:
                 raise _no_recipient(to, "the agent is done, and no process is running it")
 
     def settle(self, consumed: list[int]) -> list[int]:
-        """Return the messages that a save consumes: ``consumed`` and the answers, including late ones."""
+        """Return the messages that a save consumes: ``consumed`` and the answers, late ones too."""
         late = sorted(self._seen.difference(consumed))[: MAX_CONSUMED - len(consumed)]
         return [*consumed, *late]
 
@@ -129,5 +132,8 @@ class Questions:
 
 
 def _no_recipient(agent: str, why: str) -> NotFound:
-    """Return the error for a question without a recipient. It is retryable, because agents start at different times."""
+    """Return the error for a question without a recipient.
+
+    It is retryable, because agents start at different times.
+    """
     return NotFound(f"ask {agent!r}: {why}", retry="backoff")

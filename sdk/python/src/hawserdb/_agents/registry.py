@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Registers and calls load-balanced services. Records, loads and routing by key are compatible with Go's client/registry."""
+"""Registers and calls load-balanced services.
+
+Records, loads and routing by key are compatible with Go's client/registry.
+"""
 
 from __future__ import annotations
 
@@ -53,9 +56,8 @@ log = logging.getLogger("hawserdb")
 
 SCHEMA = "hawser.registry/1"
 MAX_ADDRESS, MAX_LABELS, MAX_SHED, MAX_PROBLEM = 1 << 10, 16 << 10, 10, 64
-REFRESH_INTERVAL = (
-    1.0  # seconds between two reports of an instance, and between two refreshes of a caller's list
-)
+# Seconds between two reports of an instance, and between two refreshes of a caller's list.
+REFRESH_INTERVAL = 1.0
 CHECK_TIMEOUT = 10.0  # seconds after which a check that has not returned counts as failed
 REFRESH_WAIT = 0.25  # seconds that a call waits for a refresh before it uses the cached list
 MIN_EJECTION, MAX_EJECTION = 1.0, 30.0
@@ -102,7 +104,8 @@ class Registration:
             or len("".join((*labels, *labels.values())).encode()) > MAX_LABELS
         ):
             raise Invalid(
-                f"an instance requires an address of at most {MAX_ADDRESS} bytes, and labels of at most {MAX_LABELS} bytes"
+                f"an instance requires an address of at most {MAX_ADDRESS} bytes, "
+                f"and labels of at most {MAX_LABELS} bytes"
             )
         self._db, self._service, self._load, self._check, self._ttl = (
             db,
@@ -125,7 +128,10 @@ class Registration:
         self._hold: Hold | None = None
 
     def start(self) -> None:
-        """Start registering, and return after the first attempt. Raise its error if a retry cannot succeed."""
+        """Start registering, and return after the first attempt.
+
+        Raise its error if a retry cannot succeed.
+        """
         threading.Thread(target=self._run, name="hawserdb registration", daemon=True).start()
         self._tried.wait()
         if self._error:
@@ -134,9 +140,8 @@ class Registration:
     def stop(self) -> None:
         """Deregister the instance, without waiting for a hung check."""
         if self._own:
-            with contextlib.suppress(
-                HawserError
-            ):  # on failure, a later instance deletes the record
+            # On failure, a later instance deletes the record.
+            with contextlib.suppress(HawserError):
                 self._own.delete()
         self._stopped.set()
         if self._hold:
@@ -154,9 +159,8 @@ class Registration:
                     and not isinstance(error, (OwnershipLost, Fenced, Busy))
                     and not self._tried.is_set()
                 ):
-                    if (
-                        error.code == "permission_denied"
-                    ):  # the suggested grant must also cover the next process
+                    if error.code == "permission_denied":
+                        # The suggested grant must also cover the next process.
                         before, _, after = error.detail.rpartition(
                             self._name.removeprefix(self._service)
                         )
@@ -172,9 +176,8 @@ class Registration:
         """Register the instance, and update its report until the claim ends."""
         self._hold = hold = Hold(self._db, "claims", self._name, self._ttl, {})
         hold._report = self._report
-        with held(
-            hold, self._ttl + 2
-        ):  # a killed instance with this name holds the claim for one TTL
+        # A killed instance with this name holds the claim for one TTL.
+        with held(hold, self._ttl + 2):
             if self._stopped.is_set():
                 return
             own = Owned(self._db, hold)
@@ -226,7 +229,10 @@ class Registration:
 
 
 class Service:
-    """A client that calls the healthy instances of a service. All threads and tasks can share it, and it needs no closing."""
+    """A client that calls the healthy instances of a service.
+
+    All threads and tasks can share it, and it needs no closing.
+    """
 
     def __init__(self, db: Client, name: str, policy: CallPolicy) -> None:
         self.name = name.removesuffix("/")
@@ -236,9 +242,8 @@ class Service:
         self._last_error: HawserError | None = None
         self._refreshing: Future | None = None
         self._refreshed_at = -math.inf
-        self._ejected: dict[
-            str, tuple[float, float]
-        ] = {}  # by name and fence: the end and the duration of the ejection
+        # The end and the duration of each ejection, by the instance's name and fence.
+        self._ejected: dict[str, tuple[float, float]] = {}
         self._calls: collections.Counter[str] = collections.Counter()
         self._times: collections.deque[float] = collections.deque(maxlen=20)
 
@@ -246,7 +251,8 @@ class Service:
         """List the registered instances.
 
         Returns:
-            The instances, in the order of their names. While the cluster is unavailable, the last known list.
+            The instances, in the order of their names. While the cluster is unavailable, the last
+            known list.
         """
         return on_thread(self._list(math.inf))
 
@@ -255,14 +261,15 @@ class Service:
 
         Args:
             function: Makes the request to the :class:`Instance` that it receives.
-            key: Calls with the same key get the same instance, in all languages. Without a key, the less busy
-                of two instances is chosen.
+            key: Calls with the same key get the same instance, in all languages. Without a key, the
+                less busy of two instances is chosen.
 
         Returns:
             The result of ``function``.
 
         Raises:
-            CallFailed: No attempt succeeded. Permanent errors are raised unchanged; see :class:`CallPolicy`.
+            CallFailed: No attempt succeeded. Permanent errors are raised unchanged; see
+                :class:`CallPolicy`.
         """
         start = lambda instance: self._policy._start(functools.partial(function, instance))  # noqa: E731
         return cast("T", on_thread(self._policy._work(lambda end: self._attempt(start, key, end))))
@@ -270,7 +277,10 @@ class Service:
     def _attempt(
         self, start: Callable[[Instance], Future], key: str | None, end: float
     ) -> Work[Any]:
-        """Try up to three instances. Start the next when one fails, or when one is slow and the call is idempotent."""
+        """Try up to three instances.
+
+        Start the next when one fails, or when one is slow and the call is idempotent.
+        """
         instances = yield from self._list(end)
         policy, running = self._policy, dict[Future, tuple[Instance, float]]()
         tries, due = 0, -math.inf
@@ -293,9 +303,8 @@ class Service:
                         failure, due = error, -math.inf
                     else:
                         self._ended(instance, is_healthy=True, took=time.monotonic() - began)
-                        end = min(
-                            end, began
-                        )  # instances that were called earlier count as too slow
+                        # Instances that were called earlier count as too slow.
+                        end = min(end, began)
                         return result
                 left = policy._time_left(end)
                 may_ask = bool(instances) and tries < MAX_TRIES
@@ -341,7 +350,10 @@ class Service:
     def _ended(
         self, instance: Instance, *, is_healthy: bool | None, took: float | None = None
     ) -> None:
-        """Record the end of a call. A failing instance is skipped for 1 s, then 2 s, doubling up to 30 s."""
+        """Record the end of a call.
+
+        A failing instance is skipped for 1 s, then 2 s, doubling up to 30 s.
+        """
         with self._lock:
             self._calls -= collections.Counter([instance.name])
             until, pause = self._ejected.get(
@@ -356,7 +368,10 @@ class Service:
                 self._times.append(took)
 
     def _list(self, end: float) -> Work[list[Instance]]:
-        """Return the instances. Refresh a list that is older than a second, but wait only briefly for the refresh."""
+        """Return the instances.
+
+        Refresh a list that is older than a second, but wait only briefly for the refresh.
+        """
         with self._lock:
             if not self._refreshing or (
                 self._refreshing.done()
@@ -395,7 +410,7 @@ class Service:
             }
 
     def _read(self) -> Iterator[Instance]:
-        """Yield the instances that own an agent of the service, with their records and health reports."""
+        """Yield each instance that owns an agent of the service, with its record and health."""
         prefix, known = self.name + "/", {(i.name, i._fence): i for i in self._known or ()}
         holdings = list(self._db._pages("claims", "holdings", {"prefix": prefix}, None))
         reports = self._db.call("GET", "health", query={"prefix": prefix}).json()["instances"]
@@ -422,7 +437,10 @@ class Service:
                 )
 
     def _locate(self, agent: str, name: str, fence: str) -> Instance | None:
-        """Load an instance from its record. Return None if this registration has no usable record."""
+        """Load an instance from its record.
+
+        Return None if this registration has no usable record.
+        """
         with contextlib.suppress(NotFound, VersionGone, Corrupt, Invalid):
             version = self._db.call("GET", "agents/" + agent).json().get("version")
             if (
@@ -455,7 +473,10 @@ class AsyncService:
     async def call(
         self, function: Callable[[Instance], Awaitable[T]], *, key: str | None = None
     ) -> T:
-        """Await a function with an instance, with failover. See :meth:`Service.call` for parameters, result and errors."""
+        """Await a function with an instance, with failover.
+
+        See :meth:`Service.call` for parameters, result and errors.
+        """
         start = lambda instance: as_task(functools.partial(function, instance))  # noqa: E731
         return cast(
             "T",

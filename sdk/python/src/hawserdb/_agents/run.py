@@ -65,7 +65,10 @@ class _Reclaim(Exception):
 
 
 def require_functions(**functions: object) -> None:
-    """Raise TypeError for an argument that is not callable. Such a check would reject every version after a restart."""
+    """Raise TypeError for an argument that is not callable.
+
+    A ``check`` that is not callable would reject every version after a restart.
+    """
     for name, function in functions.items():
         if function is not None and not callable(function):
             raise TypeError(f"{name}= must be a single function, not {function!r}")
@@ -83,12 +86,18 @@ def _is_blank(version: Version) -> bool:
 
 def _foreign(own: Owned, version: Version, problem: str) -> HawserError:
     """Return the error for a version that this build must leave unchanged."""
-    detail = f"version {version.number} of agent {own.name!r} {problem}; run the program that wrote it, or add a migration"
+    detail = (
+        f"version {version.number} of agent {own.name!r} {problem}; "
+        "run the program that wrote it, or add a migration"
+    )
     return HawserError(detail, code="schema")
 
 
 class Turn(Generic[S]):
-    """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects. It is valid until the step returns."""
+    """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects.
+
+    It is valid until the step returns.
+    """
 
     def __init__(
         self,
@@ -111,7 +120,8 @@ class Turn(Generic[S]):
         own._taken = 0  # redeliver the messages that no save has consumed
         self._limit = limit
         self._announced = 0.0
-        self._has_failed = False  # after a failure, an effect that is still running must not set a deadline for the backoff
+        # After a failure, an effect that is still running must not set a deadline for the backoff.
+        self._has_failed = False
         self.progress()
 
     @property
@@ -142,7 +152,8 @@ class Turn(Generic[S]):
     def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message.
 
-        The save after this step consumes the message. If the step fails, it receives the message again.
+        The save after this step consumes the message. If the step fails, it receives the message
+        again.
 
         Args:
             timeout: The seconds to wait; by default there is no limit.
@@ -174,7 +185,8 @@ class Turn(Generic[S]):
         The step's own changes are not saved. Read ``turn.state`` again afterwards.
 
         Args:
-            call: The function to call, which must not use the state. Without it, wait until a transaction has changed the state.
+            call: The function to call, which must not use the state. Without it, wait until a
+                transaction has changed the state.
             *args: The arguments for ``call``.
 
         Returns:
@@ -188,9 +200,10 @@ class Turn(Generic[S]):
             return block(voter.await_change(head))
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
-        """Start a transaction in which this agent may take part. See :meth:`Hawser.transact` for parameters, result and errors.
+        """Start a transaction in which this agent may take part.
 
-        A committed transaction remains if the step fails, so have ``prepare`` record it in the state.
+        See :meth:`Hawser.transact` for parameters, result and errors. A committed transaction
+        remains if the step fails, so have ``prepare`` record it in the state.
         """
         with self._allow_transactions(is_operand=False), self._waiting("a transaction"):
             return self.agent._db.transact(payloads, timeout=timeout)
@@ -198,13 +211,17 @@ class Turn(Generic[S]):
     def _voting(self) -> Voter:
         if not self._voter:
             raise Invalid(
-                "no transaction can change this agent: pass prepare= to run(), or pass a function to wait()"
+                "no transaction can change this agent: "
+                "pass prepare= to run(), or pass a function to wait()"
             )
         return self._voter
 
     @contextlib.contextmanager
     def _allow_transactions(self, *, is_operand: bool = True) -> Iterator[None]:
-        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
+        """Allow transactions during a block.
+
+        ``is_operand`` means that its result may be the operand of a ``+=``.
+        """
         if self._voter:
             self._voter.open(self.state, is_operand=is_operand)
         try:
@@ -213,7 +230,7 @@ class Turn(Generic[S]):
             block(self._resume())
 
     async def _resume(self) -> None:
-        """Wait for a pending transaction's decision, and return control of the state to the step."""
+        """Wait for a pending transaction's decision, and return the state to the step."""
         if voter := self._voter:
             with self._waiting("a transaction"):
                 self._state = await voter.resume(self.state)
@@ -226,9 +243,11 @@ class Turn(Generic[S]):
         """Send a message to another agent, atomically with the save after this step.
 
         Args:
-            agent: The name of the recipient. If that agent has not started yet, the save waits for it.
+            agent: The name of the recipient. If that agent has not started yet, the save waits for
+                it.
             payload: The content of the message.
-            create: Create the recipient if it does not exist. Its first step then gets the ``start`` state.
+            create: Create the recipient if it does not exist. Its first step then gets the
+                ``start`` state.
         """
         self._sent.append((agent, _state.encode(payload)[0], {}))
         if create:
@@ -237,8 +256,9 @@ class Turn(Generic[S]):
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to another agent, and wait for the answer.
 
-        The question is sent once. A repeated step, in this or another process, waits for the same answer.
-        A late answer is dropped. If no agent is there to answer, the step is repeated after a pause.
+        The question is sent once. A repeated step, in this or another process, waits for the same
+        answer. A late answer is dropped. If no agent is there to answer, the step is repeated after
+        a pause.
 
         Args:
             agent: The name of the agent to ask.
@@ -269,10 +289,11 @@ class Turn(Generic[S]):
             )
 
     def stream(self, value: Any) -> None:
-        """Append a value to the agent's output stream. The call waits only if more than 1 MiB is unsent.
+        """Append a value to the agent's output stream.
 
-        The save after this step commits the values. If the step fails or its process dies, readers get a reset.
-        Values that the function of an effect streams stay with that effect.
+        The call waits only if more than 1 MiB is unsent. The save after this step commits the
+        values. If the step fails or its process dies, readers get a reset. Values that the function
+        of an effect streams belong to that effect.
 
         Args:
             value: Any value that can be stored as JSON, such as the next piece of an answer.
@@ -303,7 +324,9 @@ class Turn(Generic[S]):
         self._stream.saved()
 
     def save(self) -> None:
-        """Save the state in the middle of the step. If the step fails later, it is repeated from this state.
+        """Save the state in the middle of the step.
+
+        If the step fails later, it is repeated from this state.
 
         Raises:
             OwnershipLost: This process no longer owns the agent.
@@ -368,9 +391,10 @@ class Turn(Generic[S]):
         as_: Any = None,
         **kwargs: Any,
     ) -> Any:
-        """Make an external call once for all repetitions of the step. See :meth:`Agent.effect` for parameters, result and errors.
+        """Make an external call once for all repetitions of the step.
 
-        Unless ``run`` has a ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
+        See :meth:`Agent.effect` for parameters, result and errors. Unless ``run`` has a
+        ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
         """
         with self._effect():
             return self.agent.effect(
@@ -379,7 +403,10 @@ class Turn(Generic[S]):
 
     @contextlib.contextmanager
     def _effect(self) -> Iterator[None]:
-        """Count the start and the end of an effect as progress. A longer limit that was announced lasts until the end."""
+        """Count the start and the end of an effect as progress.
+
+        A longer limit that was announced lasts until the end.
+        """
         self._renew()
         try:
             yield
@@ -435,12 +462,10 @@ class Runner(Generic[S]):
             StateSchema(self._content_type, _state.kind_of(start), schema, check),
             prepare,
         )
-        self._unknown: UnknownFields | None = (
-            None  # None if the restored state had no unknown fields
-        )
-        self._restored: tuple[bytes, S] | None = (
-            None  # the restored state and its decoded form, until a step gets it
-        )
+        # None if the restored state had no unknown fields.
+        self._unknown: UnknownFields | None = None
+        # The restored state and its decoded form, until a step gets it.
+        self._restored: tuple[bytes, S] | None = None
         self._pause = MIN_BACKOFF
         self._hold: Hold | None = None
         self._voter: Voter | None = None
@@ -554,7 +579,7 @@ class Runner(Generic[S]):
                 return self._decode()
 
     def _check_cluster(self, own: Owned) -> None:
-        """Refuse to restart the agent from its initial state if the local cluster was replaced by a new one."""
+        """Refuse to restart from the initial state if a new local cluster has replaced the old."""
         generation = _generation(own.hold._seen)
         if (
             generation
@@ -563,7 +588,8 @@ class Runner(Generic[S]):
             and own._db._transport.is_local
         ):
             raise HawserError(
-                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no data without --data-dir); "
+                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps no "
+                "data without --data-dir); "
                 "restart the program to use the new cluster",
                 code="wrong_cluster",
             )
@@ -599,7 +625,10 @@ class Runner(Generic[S]):
             raise _Moved(lost.detail) from lost
 
     def _restore(self, own: Owned, newest: Version) -> bytes:
-        """Return the newest state. If it is damaged or fails the check, roll the agent back to the newest usable version."""
+        """Return the newest state.
+
+        If it is damaged or fails the check, roll the agent back to the newest usable version.
+        """
         if _is_blank(newest):
             return self._initial
         try:
@@ -638,7 +667,8 @@ class Runner(Generic[S]):
             raise _foreign(
                 own,
                 version,
-                f"has schema {version.schema!r}, and there is no migration from it to {self._schema!r}",
+                f"has schema {version.schema!r}, "
+                f"and there is no migration from it to {self._schema!r}",
             )
         try:
             if version.schema != self._schema:
@@ -681,7 +711,10 @@ class Runner(Generic[S]):
         return state
 
     def _state_for_step(self, own: Owned) -> S:
-        """Return the saved state. A large JSON state reuses the unchanged items of the previous step's state."""
+        """Return the saved state.
+
+        A large JSON state reuses the unchanged items of the previous step's state.
+        """
         restored, self._restored = self._restored, None
         if restored and restored[0] is self._saved:
             return restored[1]
@@ -695,7 +728,10 @@ class Runner(Generic[S]):
         return state
 
     def _is_finished(self, newest: Version) -> bool:
-        """Report whether a step has finished the agent since this process began to wait, or at any time with ``once``."""
+        """Report whether a step has finished the agent since this process began to wait.
+
+        With ``once``, an earlier finish counts too.
+        """
         return (
             FINISHED in newest.labels
             and newest.origin is None
@@ -741,22 +777,21 @@ class Runner(Generic[S]):
                     if ANSWERS not in sent[2] or sent[0] != error.agent
                 ]
                 if len(others) < len(messages.send):
-                    messages = dataclasses.replace(
-                        messages, send=others
-                    )  # drop the answers to an agent that no longer exists
+                    # Drop the answers to an agent that no longer exists.
+                    messages = dataclasses.replace(messages, send=others)
                 elif error.agent and self._transient(error):
                     await self._back_off(error)
                 else:
                     raise
             except HawserError as error:
                 self._check(own)
-                if (
-                    error.code == "wrong_generation"
-                ):  # the claim belongs to an earlier generation of the cluster
+                if error.code == "wrong_generation":
+                    # The claim belongs to an earlier generation of the cluster.
                     raise _Moved(error.detail) from error
                 if isinstance(error, Conflict) and error.version and error.version.txn:
                     own.hold._lose(
-                        f"version {error.head}, which a previous owner voted for, must be loaded first"
+                        f"version {error.head}, which a previous owner voted for, "
+                        "must be loaded first"
                     )
                     self._check(own)
                 if error.retry == "never" and error.code != "txn_locked":
@@ -766,7 +801,10 @@ class Runner(Generic[S]):
                 return
 
     async def _back_off(self, error: Exception, own: Owned | None = None) -> None:
-        """Wait before a retry. The backoff grows until a step is saved, and is at least the delay that a service requests."""
+        """Wait before a retry.
+
+        The backoff grows until a step is saved, and is at least the delay that a service requests.
+        """
         requested = retry_after(error)
         when = f"in {requested:.0f} s" if requested > MAX_BACKOFF else "shortly"
         message = scrub(str(error))  # the health report reaches signals and the webhook
@@ -789,9 +827,8 @@ class Runner(Generic[S]):
         ):
             if now() >= end:
                 return True
-            if (
-                own and not own.hold.lease and now() - logged > MAX_BACKOFF
-            ):  # `hawser agent run` treats a lack of output as a hang
+            if own and not own.hold.lease and now() - logged > MAX_BACKOFF:
+                # `hawser agent run` treats a lack of output as a hang.
                 log.warning("agent %r will retry in %.0f s", own.name, end - now())
                 logged = now()
         return False

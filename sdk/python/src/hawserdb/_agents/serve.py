@@ -28,13 +28,18 @@ from .run import Runner, Turn, log
 S = TypeVar("S")
 
 MIN_DELAY, MAX_DELAY = 0.5, 60.0  # seconds before a step is retried
-TIME_SLICE = 1.0  # seconds after which a claim starts no further step, so that a busy agent does not starve the others
+# Seconds after which a claim starts no further step, so that a busy agent does not starve the
+# others.
+TIME_SLICE = 1.0
 KEPT_LABELS = (QUEUE, TOPIC, LISTEN, LIMIT, CONCURRENCY, RATE)
-# A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the real wake time, or "none".
+# A save in the middle of a step keeps the agent due with the wake time 0. This label then holds the
+# real wake time, or "none".
 UNFINISHED = "hawser.unfinished"
-# Marks an unfinished step that a message has caused. The step is repeated before the wake time is handled.
+# Marks an unfinished step that a message has caused. The step is repeated before the wake time is
+# handled.
 UNFINISHED_MESSAGE = "hawser.unfinished-message"
-# The number of consecutive claims that saved without finishing any work. Saves reset the cluster's own count of failures.
+# The number of consecutive claims that saved without finishing any work. Saves reset the cluster's
+# own count of failures.
 RETRIES = "hawser.retries"
 
 
@@ -53,7 +58,10 @@ def _number(label: str | None) -> float | None:
 
 
 def _precedes(message: Message, wake: float) -> bool:
-    """Report whether a message arrived before a wake time. Both times are on the cluster's clock."""
+    """Report whether a message arrived before a wake time.
+
+    Both times are on the cluster's clock.
+    """
     return message.sent_at.timestamp() < wake / 1000
 
 
@@ -66,9 +74,10 @@ class ServeTurn(Turn[S]):
     _clock: Callable[[], float]
 
     def sleep_until(self, time: datetime.datetime | float | None) -> None:
-        """Set the time of the agent's next step, and replace any earlier wake time. It is saved with this step.
+        """Set the time of the agent's next step, and replace any earlier wake time.
 
-        The call returns at once. Messages still cause steps before that time.
+        It is saved with this step. The call returns at once. Messages still cause steps before that
+        time.
 
         Args:
             time: A ``datetime``, or seconds since 1970. None cancels the wake time.
@@ -104,8 +113,9 @@ class ServeTurn(Turn[S]):
             timeout: The seconds to wait for a message. By default the call does not wait.
 
         Returns:
-            The message. None if the inbox is empty, or if the step has taken the 100 messages that one save can consume.
-            Without a timeout also None if the message arrived after the wake time, whose step comes first.
+            The message. None if the inbox is empty, or if the step has taken the 100 messages that
+            one save can consume. Without a timeout also None if the message arrived after the wake
+            time, whose step comes first.
         """
         return None if self._is_full() else super().receive(timeout=timeout or 0)
 
@@ -119,9 +129,8 @@ class _DueAgent(Owned):
     def __init__(self, grant: Grant) -> None:
         super().__init__(grant.own._db, grant.own.hold)
         self._unread = grant.messages
-        self._next_wake: Callable[[], float | None] = lambda: (
-            None
-        )  # returns the wake time that later messages wait for
+        # Returns the wake time that later messages wait for.
+        self._next_wake: Callable[[], float | None] = lambda: None
 
     async def _next_message(self, timeout: float | None) -> Message | None:
         message, wake = await super()._next_message(timeout), self._next_wake()
@@ -149,7 +158,7 @@ class _DueAgent(Owned):
         return next((message for message in self._unread if ANSWERS not in message.labels), None)
 
     async def _read_first(self) -> Message | None:
-        """Read the inbox up to its oldest message that is not an answer, and return that message."""
+        """Read the inbox up to its oldest message that is not an answer, and return it."""
         while not (first := self._first_unread()):
             if not (
                 page := await self._await_inbox(self._unread[-1].number if self._unread else 0, 0)
@@ -175,9 +184,8 @@ class DueRunner(Runner[S]):
         check: Callable[[Any], object] | None,
     ) -> None:
         grant.own = self._own = own = _DueAgent(grant)
-        health = HealthMonitor(
-            own, failover=False, limit=limit
-        )  # an agent has no standby, so only the limit ends a hang
+        # An agent has no standby, so only the limit ends a hang.
+        health = HealthMonitor(own, failover=False, limit=limit)
         options: dict[str, Any] = {"check": check, "health": health}
         super().__init__(
             own._db,
@@ -202,7 +210,8 @@ class DueRunner(Runner[S]):
         )
         self._without_slot = without_slot
         self._handled = -math.inf  # the last wake time that a step has handled under this claim
-        # No unread message is older than this time. Such a grant shows that the inbox was empty after the wake time.
+        # No unread message is older than this time. Such a grant shows that the inbox was empty
+        # after the wake time.
         is_empty = grant.reason == "wake" and not (
             grant.failures or grant.may_have_messages or self._is_unfinished
         )
@@ -210,11 +219,13 @@ class DueRunner(Runner[S]):
         self.retries = max(int(_number(labels.get(RETRIES)) or 0), 0)
 
     async def serve(self, is_stopped: Callable[[], bool]) -> float | None:
-        """Run steps while the agent has work. Return the seconds to postpone the agent, or None. Raise the error of a step."""
+        """Run steps while the agent has work.
+
+        Return the seconds to postpone the agent, or None. Raise the error of a step.
+        """
         own, failures = self._own, self._grant.failures
-        if (
-            self._grant.reason == "expired" and failures > 1
-        ):  # a step that keeps hanging or crashing must not stay first in line
+        if self._grant.reason == "expired" and failures > 1:
+            # A step that keeps hanging or crashing must not stay first in line.
             return retry_delay(failures - 2)
         own.hold._report = self._report
         self._health.monitor(own.hold)
@@ -243,25 +254,30 @@ class DueRunner(Runner[S]):
         return None if self._kept.get(LISTEN) == "false" else self._own._first_unread()
 
     async def _is_wake_next(self) -> bool:
-        """Report whether the next step handles the wake time: it has come, and no message has arrived before it."""
+        """Report whether the wake time has come, and no message has arrived before it.
+
+        The next step then handles the wake time.
+        """
         wake, first = self._wake, self._first_message()
         if wake is None or (self._is_unfinished and self._is_in_message):
             return False
         if wake > 1000 * self._clock() and (not first or _precedes(first, wake)):
             return False
-        if (
-            self.retries
-        ):  # the step for the wake time is unfinished, or the last step has left its message unread
+        if self.retries:
+            # The step for the wake time is unfinished, or the last step has left its message
+            # unread.
             return True
         if not first and wake > self._empty_until and self._kept.get(LISTEN) != "false":
             first = await self._own._read_first()
             self._empty_until = self._empty_until if first else wake
-        return not first or (
-            wake > self._handled and not _precedes(first, wake)
-        )  # a wake time that never advances yields
+        # A wake time that never advances must not starve the messages.
+        return not first or (wake > self._handled and not _precedes(first, wake))
 
     async def _take_turn(self, woke: bool, cause: Message | None) -> bool:
-        """Run and save a step, and report whether it was the last. ``cause`` is the message that alone caused the step."""
+        """Run and save a step, and report whether it was the last.
+
+        ``cause`` is the message that alone caused the step.
+        """
         own = self._own
         turn: ServeTurn[S] = ServeTurn(
             own,
@@ -271,9 +287,8 @@ class DueRunner(Runner[S]):
         )
         turn.woke, turn._wake, turn._clock = woke, None if woke else self._wake, self._clock.read
         turn._questions.waiting = self._without_slot
-        turn._stream.drops_if_full = (
-            True  # a failed step would be repeated, with all of its calls, until the events expire
-        )
+        # A failed step would be repeated, with all of its calls, until the events expire.
+        turn._stream.drops_if_full = True
         if woke and self._wake is not None:
             self._handled = self._wake
         pending = turn._wake if turn._wake is not None and turn._wake > self._handled else None
@@ -282,12 +297,10 @@ class DueRunner(Runner[S]):
             with self._health.pulse.stepping(is_retry=False):
                 done = await self._run_step(turn)
         finally:
-            turn._has_failed = (
-                True  # an effect that the step has left running must not set a deadline
-            )
-            own._next_wake = lambda: (
-                None
-            )  # breaks the reference cycle, so that the state is freed at once
+            # An effect that the step has left running must not set a deadline.
+            turn._has_failed = True
+            # Breaks the reference cycle, so that the state is freed at once.
+            own._next_wake = lambda: None
             own.hold.progress(None)
         is_ignored = cause and cause is own._first_unread() and cause.number not in turn._consumed
         retries = self.retries + 1 if is_ignored else 0
@@ -298,7 +311,10 @@ class DueRunner(Runner[S]):
         return done
 
     async def _save_unfinished(self, retries: int, turn: Any) -> None:
-        """Save in the middle of a step. The step must be repeated after a failure, although its message may be consumed."""
+        """Save in the middle of a step.
+
+        The step must be repeated after a failure, although its message may be consumed.
+        """
         wake = self._wake if turn._wake is None and turn.woke else turn._wake
         labels = {
             UNFINISHED: "none" if wake is None else f"{wake:.0f}",
@@ -314,7 +330,10 @@ class DueRunner(Runner[S]):
         }
 
     def _defer_message(self, number: int) -> float:
-        """Return the delay for a message that a step did not receive. The delay ends at the wake time."""
+        """Return the delay for a message that a step did not receive.
+
+        The delay ends at the wake time.
+        """
         log.warning(
             "the step of agent %r did not receive message %d, and will run again later",
             self._own.name,

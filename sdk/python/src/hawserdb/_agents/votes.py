@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transactions on which the owners of agents vote: the initiator's side and the participant's side."""
+"""Transactions on which the owners of agents vote, for initiators and participants."""
 
 from __future__ import annotations
 
@@ -47,15 +47,19 @@ log = logging.getLogger("hawserdb")
 TIMEOUT, MAX_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
 MOST_TIMEOUT = MAX_TIMEOUT  # deprecated alias
 PREPARE_TIME = 30.0  # seconds; a hung prepare must not lock the steps out of the state
-IN_STEP = "it is in the middle of a step"  # the prefix of the reason when a Go agent votes no only because it is busy
+# The prefix of the reason when a Go agent votes no only because it is busy.
+IN_STEP = "it is in the middle of a step"
 MAX_REASON = 256  # bytes
-OVERWRITTEN = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement"
+OVERWRITTEN = (
+    "the step overwrote the change of a transaction; "
+    "wait first, and read turn.state in the next statement"
+)
 MIN_POLL, MAX_POLL = 0.005, 0.25  # seconds between two polls for a decision
 
 
 @dataclasses.dataclass(frozen=True)
 class TxnRequest:
-    """The request of a transaction to one agent, which ``prepare`` of :meth:`Hawser.run` receives."""
+    """A transaction's request to one agent, which ``prepare`` of :meth:`Hawser.run` receives."""
 
     id: str
     """The id of the transaction."""
@@ -80,7 +84,8 @@ async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) 
     """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
     if not 0 < timeout <= MAX_TIMEOUT:
         raise Invalid(
-            f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, not {timeout!r}"
+            f"the transaction timeout must be greater than 0 and at most {MAX_TIMEOUT:g} s, "
+            f"not {timeout!r}"
         )
     parts = [
         {"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])}
@@ -91,7 +96,8 @@ async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) 
     ) + datetime.timedelta(seconds=timeout)
     txn = secrets.token_hex(16)
     body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
-    try:  # a retry at another node joins the same transaction; no attempt starts exactly at the deadline
+    # A retry at another node joins the same transaction; no attempt starts exactly at the deadline.
+    try:
         decided = (
             await db._request(
                 "POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout
@@ -111,7 +117,10 @@ async def transact(db: Connection, payloads: Mapping[str, Any], timeout: float) 
 
 
 def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
-    """Return the error for an aborted transaction. It is transient unless a participant rejected the transaction."""
+    """Return the error for an aborted transaction.
+
+    It is transient unless a participant rejected the transaction.
+    """
     votes = []
     with contextlib.suppress(HawserError):  # the cluster forgets a transaction after its deadline
         votes = db.call("GET", "transactions/" + txn).json()["participants"]
@@ -121,7 +130,10 @@ def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
         if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)
     ]
     if not against:
-        hint = "An owner votes only if it runs with prepare=. It votes between steps, and in turn.wait, turn.receive and turn.transact"
+        hint = (
+            "An owner votes only if it runs with prepare=. "
+            "It votes between steps, and in turn.wait, turn.receive and turn.transact"
+        )
         return Aborted(f"{detail}. {hint}", retry="backoff")
     error = Aborted(detail)
     error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
@@ -131,9 +143,10 @@ def _aborted(db: Connection, txn: str, detail: str) -> Aborted:
 class Voter:
     """Votes for an agent during one claim, while :meth:`run` runs in the background.
 
-    The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the saved state, and
-    a copy of the state of a waiting step. A vote contains none of that step's changes, so the step stays atomic
-    with its messages. ``unknown`` tracks the unknown fields of the step's state, and is None if the agent has none.
+    The steps own the state, except between ``open`` and ``close``. The voter sees only bytes: the
+    saved state, and a copy of the state of a waiting step. A vote contains none of that step's
+    changes, so the step stays atomic with its messages. ``unknown`` tracks the unknown fields of
+    the step's state, and is None if the agent has none.
     """
 
     def __init__(
@@ -152,16 +165,13 @@ class Voter:
         )
         self.saved = saved
         """The state of the newest version."""
-        self._unsaved = (
-            saved  # the state of the waiting step, with the changes of transactions applied
-        )
+        # The state of the waiting step, with the changes of transactions applied.
+        self._unsaved = saved
         self._before: bytes | None = None  # that state when the step began to wait
-        self._is_operand = (
-            False  # the step may add the wait's result to a value that it read before the wait
-        )
-        self._unread: tuple[bytes, bytes] | None = (
-            None  # the state before and after such a wait, until the step reads it
-        )
+        # Whether the step may add the wait's result to a value that it read before the wait.
+        self._is_operand = False
+        # The state before and after a wait that is an operand, until the step reads the state.
+        self._unread: tuple[bytes, bytes] | None = None
         self._changed = Notifier()
         self._interrupt = Interrupt(time.monotonic)
         own.hold._on_end += [self._changed.notify, self._interrupt.abort]
@@ -200,9 +210,8 @@ class Voter:
         """Block transactions, and return the step's state with their changes applied."""
         await self.close()
         if self._before is not None and self._unsaved != self._before:
-            if (
-                self._encode(state) != self._before
-            ):  # if the step catches this error, it is raised again before any save
+            if self._encode(state) != self._before:
+                # If the step catches this error, it is raised again before any save.
                 raise HawserError(
                     "the step and a transaction both changed the state while the step was waiting",
                     retry="backoff",
@@ -215,7 +224,10 @@ class Voter:
         return state
 
     def read(self, state: Any) -> None:
-        """Fail a step that has changed a transaction's value without reading it, as ``turn.state["n"] += turn.wait(f)`` does."""
+        """Fail a step that has changed a transaction's value without reading it.
+
+        An example is ``turn.state["n"] += turn.wait(f)``.
+        """
         if unread := self._unread:
             if _overwrites(
                 *(
@@ -227,7 +239,10 @@ class Voter:
             self._unread = None
 
     def assign(self) -> None:
-        """Fail a step that replaces a state which it has not read since a transaction, as ``turn.state += turn.wait(f)`` does."""
+        """Fail a step that replaces a state which it has not read since a transaction.
+
+        An example is ``turn.state += turn.wait(f)``.
+        """
         if self._unread:
             raise HawserError(OVERWRITTEN, retry="backoff")
 
@@ -246,7 +261,10 @@ class Voter:
         await self._await(lambda: self._own.head != head)
 
     async def _await(self, condition: Callable[[], bool]) -> None:
-        """Wait until a condition holds, which is checked under the lock. Raise if the claim is lost or voting has failed."""
+        """Wait until a condition holds, which is checked under the lock.
+
+        Raise if the claim is lost or voting has failed.
+        """
 
         def holds() -> bool:
             if self._failure:
@@ -280,7 +298,10 @@ class Voter:
                 self._changed.notify()
 
     async def _poll_requests(self, wait: float) -> Any:
-        """Return the agent's pending transaction requests, and acknowledge the decisions that an earlier owner left open."""
+        """Return the agent's pending transaction requests.
+
+        Also acknowledge the decisions that an earlier owner left open.
+        """
         own = self._own
         own.check()
         try:
@@ -324,7 +345,8 @@ class Voter:
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
             raise TypeError(
-                f"prepare must return the next state or None, not {type(result).__name__}; raise VoteNo to vote no"
+                f"prepare must return the next state or None, not {type(result).__name__}; "
+                "raise VoteNo to vote no"
             )
         state = state if result is None else result
         data = unknown.add(_state.encode(state)[0], state)
@@ -411,7 +433,10 @@ class Voter:
                 return
 
     def _settle(self, request: TxnRequest) -> bool:
-        """Wait for the decision, and report whether it was a commit. After a commit, move the handle to the new version."""
+        """Wait for the decision, and report whether it was a commit.
+
+        After a commit, move the handle to the new version.
+        """
         own, pause = self._own, MIN_POLL
         while True:
             own.check()
@@ -444,7 +469,10 @@ class Voter:
 
 
 def _overwrites(before: Any, after: Any, now: Any) -> bool:
-    """Report whether a number or text that a transaction has changed was changed again. Lists are changed in place."""
+    """Report whether a number or text that a transaction has changed was changed again.
+
+    Lists are changed in place.
+    """
     if all(isinstance(value, dict) for value in (before, after, now)):
         return any(
             _overwrites(before[key], after[key], now[key])
@@ -454,7 +482,10 @@ def _overwrites(before: Any, after: Any, now: Any) -> bool:
 
 
 def _patch(old: Any, new: Any) -> Any:
-    """Return ``new``, reusing the containers of ``old``, because ``turn.state["log"].append(turn.receive())`` refers to one."""
+    """Return ``new``, reusing the containers of ``old``.
+
+    An expression such as ``turn.state["log"].append(turn.receive())`` still refers to one of them.
+    """
     if type(old) is not type(new):
         return new
     if isinstance(old, list):

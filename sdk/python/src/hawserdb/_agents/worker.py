@@ -28,10 +28,14 @@ from .run import log, require_functions
 from .serve import MAX_DELAY, DueRunner, retry_delay
 
 STEP_LIMIT, GRACE = 600.0, 30.0  # defaults, in seconds
-POLL = 0.1  # seconds between two checks for a stop; a signal handler must not set an event on which its own thread waits
-# A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such threads are limited.
+# Seconds between two checks for a stop; a signal handler must not set an event on which its own
+# thread waits.
+POLL = 0.1
+# A step that continues after the loss of its claim is stuck. Python cannot end its thread, so such
+# threads are limited.
 MAX_STUCK, MAX_STUCK_PER_AGENT = 1000, 3
-# The steps that may wait for answers without a slot, unless the concurrency is higher. Each has a connection and a thread.
+# The steps that may wait for answers without a slot, unless the concurrency is higher. Each has a
+# connection and a thread.
 MAX_ASKING = 500
 
 
@@ -77,12 +81,14 @@ class Worker:
         self._health = HealthMonitor(db.agent(prefix), failover=False)  # makes an idle worker ready
         self._changed = self._claims.changed
         self._stuck: set[Grant] = set()
-        self._asking = collections.Counter[
-            Grant
-        ]()  # the open questions of each step that waits for an answer
+        # The open questions of each step that waits for an answer.
+        self._asking = collections.Counter[Grant]()
 
     def run(self, should_stop: Callable[[], bool]) -> None:
-        """Serve until ``should_stop`` or an interrupt, and then wait for the running steps. A second interrupt ends the wait."""
+        """Serve until ``should_stop`` or an interrupt, and then wait for the running steps.
+
+        A second interrupt ends the wait.
+        """
         with self._health.running():
             claiming = in_thread(self._claims.run, self._offer, self._start)
             try:
@@ -104,9 +110,8 @@ class Worker:
         running = self._claims.grants()
         for grant in running:
             grant.own.hold._lose("serve has stopped")
-        release_all(
-            running, 2 * self._ttl, is_scheduled=self._is_scheduled
-        )  # the remaining claims have expired by then
+        # The remaining claims have expired by then.
+        release_all(running, 2 * self._ttl, is_scheduled=self._is_scheduled)
 
     def _offer(self) -> Offer:
         running = self._claims.running
@@ -115,16 +120,18 @@ class Worker:
 
     @contextlib.contextmanager
     def _without_slot(self, grant: Grant) -> Iterator[None]:
-        """Free the slot of a step while it waits for an answer, because the recipient may need that slot.
+        """Free a step's slot while it waits for an answer, because the recipient may need it.
 
-        The step then continues without waiting for a slot: it may hold a lock that the other steps need.
+        The step then continues without waiting for a slot: it may hold a lock that the other steps
+        need.
         """
         with self._changed:
             if grant not in self._asking and len(self._asking) >= (
                 limit := max(MAX_ASKING, self._concurrency)
             ):
                 raise Unavailable(
-                    f"{limit} steps of this worker already wait for answers; a retry of the step gets its answer"
+                    f"{limit} steps of this worker already wait for answers; "
+                    "a retry of the step gets its answer"
                 )
             self._asking[grant] += 1
             self._changed.notify_all()

@@ -18,19 +18,23 @@ DAY = datetime.timedelta(days=1)
 
 
 class Cron:
-    """An expression with five fields, in a time zone. The methods take times in any zone, and return times in UTC."""
+    """An expression with five fields, in a time zone.
+
+    The methods take times in any zone, and return times in UTC.
+    """
 
     def __init__(self, expression: str, zone: datetime.tzinfo | None = UTC) -> None:
-        """Raise Invalid for a bad expression or zone, and ImportError without the extra ``cron``."""
-        if (
-            len(expression.split()) != 5
-        ):  # other programs disagree on whether a sixth field is the second or the year
+        """Raise Invalid for a bad expression or zone, ImportError without the extra ``cron``."""
+        if len(expression.split()) != 5:
+            # Other programs disagree on whether a sixth field is the second or the year.
             raise Invalid(
-                f"cron expression {expression!r} must have five fields: minute, hour, day, month and weekday"
+                f"cron expression {expression!r} must have five fields: "
+                "minute, hour, day, month and weekday"
             )
         if not isinstance(zone, zoneinfo.ZoneInfo | datetime.timezone):
             raise Invalid(
-                f"the time zone of a cron expression must be a ZoneInfo or a datetime.timezone, not {zone!r}"
+                "the time zone of a cron expression must be a ZoneInfo or a datetime.timezone, "
+                f"not {zone!r}"
             )
         with extra("cron"):
             import cronsim
@@ -47,7 +51,8 @@ class Cron:
         if not self._follows_clock:
             fixed_times = self._times(self._expression, moment.astimezone(self._zone))
             return self._first_after(moment, (local.astimezone(UTC) for local in fixed_times))
-        # If the clock is set back soon, the next time may have an earlier reading than the moment has.
+        # If the clock is set back soon, the next time may have an earlier reading than the moment
+        # has.
         offsets = {
             time.astimezone(self._zone).utcoffset() or datetime.timedelta()
             for time in (moment, moment + DAY)
@@ -66,10 +71,10 @@ class Cron:
         raise Invalid(f"cron expression {self._expression!r} matches no date")
 
     def _clock_times(self, start: datetime.datetime) -> Iterator[datetime.datetime]:
-        """Yield the times at which the zone's clock shows the matching readings after the naive reading ``start``.
+        """Yield the times after the naive time ``start`` at which the zone's clock matches.
 
-        A skipped reading has no time, and a repeated reading has two. cronsim gets no zone here, because it assumes that
-        midnight exists and that clocks change by whole hours, on the hour.
+        A skipped reading has no time, and a repeated reading has two. cronsim gets no zone here,
+        because it assumes that midnight exists and that clocks change by whole hours, on the hour.
         """
         for reading in self._times(self._expression, start):
             for fold in (0, 1):
@@ -79,7 +84,8 @@ class Cron:
 
     def latest(self, moment: datetime.datetime) -> datetime.datetime:
         """Return the last time that is not after a moment, or else the beginning of 1970."""
-        # cronsim's reverse iteration omits a time that daylight saving time has moved, so search with after.
+        # cronsim's reverse iteration omits a time that daylight saving time has moved, so search
+        # with after.
         seconds = range(int(moment.timestamp()) + 1)
         found = bisect.bisect_right(
             seconds,

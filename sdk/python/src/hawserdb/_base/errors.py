@@ -15,10 +15,11 @@ from .version import Version
 class HawserError(Exception):
     """An error from a node or from this package.
 
-    ``code`` identifies the error, such as ``"conflict"``; the codes are those of the HTTP API. ``retry`` indicates
-    whether the same call may succeed later: ``"never"``, ``"elsewhere"``, ``"backoff"`` or ``"same-id"``. The
-    package has already retried when it raises the error. ``reason_code`` distinguishes errors with the same code,
-    such as ``"inbox_full"``, and is empty for most errors.
+    ``code`` identifies the error, such as ``"conflict"``; the codes are those of the HTTP API.
+    ``retry`` indicates whether the same call may succeed later: ``"never"``, ``"elsewhere"``,
+    ``"backoff"`` or ``"same-id"``. The package has already retried when it raises the error.
+    ``reason_code`` distinguishes errors with the same code, such as ``"inbox_full"``, and is empty
+    for most errors.
     """
 
     code = "internal"
@@ -43,7 +44,10 @@ class Invalid(HawserError, ValueError):
 
 
 class NotFound(HawserError):
-    """The agent or version does not exist. If a message could not be sent, ``agent`` names its recipient."""
+    """The agent or version does not exist.
+
+    If a message could not be sent, ``agent`` names its recipient.
+    """
 
     code = "not_found"
     agent: str = ""
@@ -59,7 +63,8 @@ class VersionGone(HawserError):
 class Conflict(HawserError):
     """Another writer has saved since this handle loaded the agent. Nothing was saved.
 
-    ``head`` is the number of the current version, or 0 for none, and ``version`` describes that version.
+    ``head`` is the number of the current version, or 0 for none, and ``version`` describes that
+    version.
     """
 
     code = "conflict"
@@ -123,7 +128,10 @@ class EffectUnknown(HawserError):
     """An effect began, but its outcome is unknown. It is not run again."""
 
     code = "effect_unknown"
-    advice = "Check the outcome in the external system, then record it with `hawser effect resolve` or agent.resolve_effect"
+    advice = (
+        "Check the outcome in the external system, "
+        "then record it with `hawser effect resolve` or agent.resolve_effect"
+    )
     _effect: tuple[str, str, str] | None = None  # the namespace, the agent and the id
 
 
@@ -134,29 +142,41 @@ class EffectSkipped(HawserError):
 
 
 class NotDone(Exception):
-    """Raised by the function of an effect to report that the call did not happen and must not be retried."""
+    """Raised by an effect's function to report that the call did not happen.
+
+    The call must not be retried.
+    """
 
 
 class EffectFailed(HawserError):
-    """An effect has failed permanently: the journal records that it did not happen and must not be retried."""
+    """An effect has failed permanently.
+
+    The journal records that it did not happen and must not be retried.
+    """
 
     code = "effect_failed"
 
 
 class EffectResultGone(HawserError):
-    """An effect has happened and is not run again, but its result has expired or could not be stored."""
+    """An effect has happened, but its result has expired or could not be stored.
+
+    The effect is not run again.
+    """
 
     code = "effect_result_gone"
 
 
 class Done(Exception):
-    """Raised or returned by a step to finish the agent. The step's changes to the state are saved."""
+    """Raised or returned by a step to finish the agent.
+
+    The step's changes to the state are saved.
+    """
 
 
 class CallFailed(HawserError):
-    """A call under a :class:`CallPolicy` has failed, and may succeed later. ``__cause__`` is the last error.
+    """A call under a :class:`CallPolicy` has failed, and may succeed later.
 
-    With ``attempts`` 0 nothing was sent.
+    ``__cause__`` is the last error. With ``attempts`` 0 nothing was sent.
     """
 
     code = "call_failed"
@@ -165,11 +185,17 @@ class CallFailed(HawserError):
 
 
 class VoteNo(Exception):
-    """Raised by ``prepare`` to abort a transaction. The initiator of the transaction receives the message."""
+    """Raised by ``prepare`` to abort a transaction.
+
+    The initiator of the transaction receives the message.
+    """
 
 
 class Aborted(HawserError):
-    """A transaction changed nothing. ``agent`` voted no for ``reason``; both are empty if an owner was down or busy."""
+    """A transaction changed nothing.
+
+    ``agent`` voted no for ``reason``; both are empty if an owner was down or busy.
+    """
 
     code = "txn_aborted"
     agent: str = ""
@@ -179,10 +205,23 @@ class Aborted(HawserError):
 _BY_CODE: dict[str, type[HawserError]] = {
     kind.code: kind
     for kind in (
-        Invalid, NotFound, VersionGone, Conflict, OwnershipLost, Fenced, Busy, TooLarge, Unavailable, OutcomeUnknown, Corrupt,
-        EffectUnknown, EffectSkipped, EffectFailed, EffectResultGone,
+        Invalid,
+        NotFound,
+        VersionGone,
+        Conflict,
+        OwnershipLost,
+        Fenced,
+        Busy,
+        TooLarge,
+        Unavailable,
+        OutcomeUnknown,
+        Corrupt,
+        EffectUnknown,
+        EffectSkipped,
+        EffectFailed,
+        EffectResultGone,
     )
-}  # fmt: skip
+}
 _BY_CODE["lease_expired"] = OwnershipLost
 
 

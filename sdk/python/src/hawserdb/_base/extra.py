@@ -11,18 +11,27 @@ from collections.abc import Iterator
 
 
 class UnsupportedRelease(ImportError):
-    """A library is installed, but lacks a part that an adapter needs. The message already contains the remedy."""
+    """A library is installed, but lacks a part that an adapter needs.
+
+    The message already contains the remedy.
+    """
 
 
 @contextlib.contextmanager
 def extra(name: str) -> Iterator[None]:
-    """Wrap the imports of a framework. If the framework is missing or too old, add installation advice to the error."""
+    """Wrap the imports of a framework.
+
+    If the framework is missing or too old, add installation advice to the error.
+    """
     try:
         yield
     except UnsupportedRelease:
         raise
     except ImportError as error:
-        error.msg = f"{error.msg}. This module requires {_requirements(name)}: pip install './sdk/python[{name}]' in a checkout of Hawser"
+        error.msg = (
+            f"{error.msg}. This module requires {_requirements(name)}: "
+            f"pip install './sdk/python[{name}]' in a checkout of Hawser"
+        )
         raise
 
 

@@ -13,5 +13,8 @@ elif sys.platform != "win32":
 
 
 def now() -> float:
-    """Return the time in seconds on a clock that advances during system suspend, which time.monotonic may not do."""
+    """Return the seconds on a clock that advances during system suspend.
+
+    time.monotonic may stop during a suspend.
+    """
     return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)

@@ -32,7 +32,10 @@ def module_of(name: str) -> str:
 
 
 def program_of(name: str) -> str:
-    """Return the module name that identifies workflows. A common name such as main is prefixed with its directory."""
+    """Return the module name that identifies workflows.
+
+    A common name such as main is prefixed with its directory.
+    """
     module = module_of(name)
     is_common = module in COMMON and getattr(sys.modules.get(name), "__file__", None)
     return f"{_file_of(name).parent.name}/{module}" if is_common else module
@@ -48,7 +51,7 @@ def name_of(kind: type) -> str:
 
 
 def find_class(name: str) -> type | None:
-    """Return the class that has a recorded name, or that the recorded module exports under that name.
+    """Return the class with a recorded name, or that the recorded module exports under it.
 
     Nothing is imported, because the name comes from the store.
     """
@@ -65,9 +68,10 @@ def find_class(name: str) -> type | None:
 
 
 def find_moved_classes(name: str) -> list[type]:
-    """Return the classes of other modules that a recorded class may have become. The caller checks which of them fit.
+    """Return the classes of other modules that a recorded class may have become.
 
-    The list is empty if the recorded module still defines the class, and this process has not imported that module.
+    The caller checks which of them fit. The list is empty if the recorded module still defines the
+    class, and this process has not imported that module.
     """
     module, _, qualified = name.partition(":")
     classes: dict[str, type] = {}
@@ -85,7 +89,10 @@ def find_moved_classes(name: str) -> list[type]:
 
 
 def _visible(qualified: str) -> Iterator[object]:
-    """Yield the objects with this name in the callers' frames, because each call of a function redefines its local classes."""
+    """Yield the objects with this name in the callers' frames.
+
+    Each call of a function redefines its local classes.
+    """
     short = qualified.rpartition(".")[2]
     frame = inspect.currentframe()
     while frame:
@@ -94,7 +101,10 @@ def _visible(qualified: str) -> Iterator[object]:
 
 
 def exported(name: str) -> object:
-    """Return the attribute of a loaded module that a name refers to. A module's __getattr__ is not called: it may import."""
+    """Return the attribute of a loaded module that a name refers to.
+
+    A module's __getattr__ is not called: it may import.
+    """
     module, _, qualified = name.partition(":")
     value: object = sys.modules.get(
         next((script for script in SCRIPT if module_of(script) == module), module)

@@ -13,11 +13,15 @@ from .errors import HawserError
 
 
 def find_program() -> str:
-    """Return the path of the ``hawser`` binary, from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH."""
+    """Return the path of the ``hawser`` binary.
+
+    It comes from ``$HAWSER_BINARY``, the package hawserdb-server, or PATH.
+    """
     path = os.environ.get("HAWSER_BINARY") or _installed() or shutil.which("hawser")
     if not path:
         raise HawserError(
-            "the hawser program is not installed; run `pip install ./sdk/python/server` in a checkout of Hawser, "
+            "the hawser program is not installed; "
+            "run `pip install ./sdk/python/server` in a checkout of Hawser, "
             "or set $HAWSER_BINARY",
             code="not_found",
         )

@@ -7,11 +7,12 @@ import sys
 
 
 def publish(public: str, *sources: str) -> None:
-    """Make the module ``public`` the home of the classes that the imported private modules ``sources`` define.
+    """Make ``public`` the module of the classes that the private modules ``sources`` define.
 
-    Journals and pickles store a class under its ``__module__``, so that name must never change. The public module also
-    gets the other names of the sources: releases offered them there, and ``typing.get_type_hints`` looks for the names
-    of a class's annotations there.
+    Only modules that are already imported count. Journals and pickles store a class under its
+    ``__module__``, so that name must never change. The public module also gets the other names of
+    the sources: releases offered them there, and ``typing.get_type_hints`` looks for the names of a
+    class's annotations there.
     """
     names = vars(sys.modules[public])
     for source in (sys.modules[f"hawserdb.{name}"] for name in sources):

@@ -13,9 +13,8 @@ import re
 
 from .errors import Invalid
 
-MARKS = (
-    "\ufeff\ufffd\udcff\udcfe"  # a byte order mark, and that of UTF-16 when it is decoded as UTF-8
-)
+# The characters of a byte order mark, including that of UTF-16 when it is decoded as UTF-8.
+MARKS = "\ufeff\ufffd\udcff\udcfe"
 QUOTED_LINE = re.compile(r"""("[^"]*"|'[^']*')\s*(?:[#;].*)?""")
 COMMENT = re.compile(r"(?:^|\s)[#;].*")
 TOKEN = re.compile(r"[!#-&(-~]*")  # visible ASCII except quotes
@@ -25,7 +24,10 @@ ADDRESS = re.compile(r"(?i)(?:https?://)?(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?
 
 
 def decode(data: bytes) -> str:
-    """Decode UTF-8, or UTF-16 with a byte order mark. Never raises: a UnicodeDecodeError would contain the data."""
+    """Decode UTF-8, or UTF-16 with a byte order mark.
+
+    Never raises: a UnicodeDecodeError would contain the data.
+    """
     is_utf16 = data[:2] in (b"\xff\xfe", b"\xfe\xff") and b"\0" in data
     return data.decode("utf-16" if is_utf16 else "utf-8", "replace")
 
@@ -45,7 +47,10 @@ def clean(text: str) -> str:
 
 
 def parse_token(text: str | bytes, source: str) -> str:
-    """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
+    """Return the token in a text, or "" if the text has none.
+
+    ``source`` names the text in the error.
+    """
     token = clean(decode(text) if isinstance(text, bytes) else text)
     if BEARER.match(token):
         raise Invalid(
@@ -53,13 +58,14 @@ def parse_token(text: str | bytes, source: str) -> str:
         )
     if not TOKEN.fullmatch(token):
         raise Invalid(
-            f"{source} must contain exactly one token: found spaces, several lines, a stray quote or non-ASCII characters"
+            f"{source} must contain exactly one token: "
+            "found spaces, several lines, a stray quote or non-ASCII characters"
         )
     return token
 
 
 def parse_addresses(text: str) -> str:
-    """Return a list of addresses separated by commas, without users and passwords, which nodes do not use."""
+    """Split addresses at commas, and drop users and passwords, which nodes do not use."""
     text = clean(text)
     items = (item.strip("\"'") for item in re.split(r"[\s,]+", text))
     addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
@@ -68,13 +74,17 @@ def parse_addresses(text: str) -> str:
         not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses
     ):
         raise Invalid(
-            "invalid address (not shown, because it may contain a secret): expected http://HOST:PORT"
+            "invalid address (not shown, because it may contain a secret): "
+            "expected http://HOST:PORT"
         )
     return ",".join(addresses)
 
 
 def variable(name: str) -> str | None:
-    """Return an environment variable without surrounding quotes and white space, unless a file has that exact name."""
+    """Return an environment variable without surrounding quotes and white space.
+
+    A value that is the exact name of a file is returned unchanged.
+    """
     value = os.environ.get(name, "")
     trimmed = value.lstrip("\ufeff").strip()
     if not re.search(r"""["']\s+[#;]""", trimmed):  # else the last quote is part of a comment
@@ -83,7 +93,7 @@ def variable(name: str) -> str | None:
 
 
 def check_path(path: str | None, what: str) -> None:
-    """Raise Invalid if a path is a secret instead of a file name, because an OSError would quote it."""
+    """Raise Invalid if a path is a secret and no file name, because an OSError would quote it."""
     if path and SECRET.search(os.fspath(path)) and not os.path.lexists(path):
         raise Invalid(
             f"{what}: file not found, and the file name looks like a secret; "

@@ -16,10 +16,11 @@ if sys.version_info >= (3, 14):
 
 
 def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
-    """Return the signature of a function, even if its annotations use names that exist only for type checkers.
+    """Return a function's signature, even if its annotations need ``TYPE_CHECKING`` names.
 
-    From Python 3.14 on, ``inspect.signature`` evaluates annotations, and raises NameError for such a name. Here the
-    name becomes a ``ForwardRef``. The other errors are those of ``inspect.signature``.
+    From Python 3.14 on, ``inspect.signature`` evaluates annotations, and raises NameError for such
+    a name. Here the name becomes a ``ForwardRef``. The other errors are those of
+    ``inspect.signature``.
     """
     if sys.version_info >= (3, 14):
         return inspect.signature(
@@ -31,7 +32,10 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
 
 
 def hints_of(cls: type, local_names: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Return the types of a class's fields. From Python 3.14 on, a name that exists only for type checkers is a ``ForwardRef``."""
+    """Return the types of a class's fields.
+
+    From Python 3.14 on, a name that exists only for type checkers is a ``ForwardRef``.
+    """
     if sys.version_info >= (3, 14):
         return typing.get_type_hints(
             cls, localns=local_names, format=annotationlib.Format.FORWARDREF
@@ -41,4 +45,7 @@ def hints_of(cls: type, local_names: dict[str, Any] | None = None) -> dict[str, 
 
 def missing_type(hint: typing.ForwardRef) -> str:
     """Return the text of the error for a value whose type exists only for type checkers."""
-    return f"the type {hint.__forward_arg__} is needed to restore the value; import it outside of TYPE_CHECKING"
+    return (
+        f"the type {hint.__forward_arg__} is needed to restore the value; "
+        "import it outside of TYPE_CHECKING"
+    )

@@ -12,13 +12,15 @@ from urllib.parse import quote
 
 from .errors import Invalid
 
-_MAX_BYTES = (
-    8 << 10
-)  # more than any valid tags; a node rejects a much larger header without naming the cause
+# More than any valid tags; a node rejects a much larger header without naming the cause.
+_MAX_BYTES = 8 << 10
 
 
 def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
-    """Return the distinct tags. Reject a string or a dict, whose iteration would yield the wrong tags."""
+    """Return the distinct tags.
+
+    Reject a string or a dict, whose iteration would yield the wrong tags.
+    """
     if isinstance(tags, (str, bytes, Mapping)) or not isinstance(tags, Iterable):
         raise TypeError(f"tags must be a list of strings, such as ['user=anna'], not {tags!r}")
     found = tuple(tags)
@@ -27,12 +29,12 @@ def checked_tags(tags: Iterable[str]) -> tuple[str, ...]:
             raise TypeError(f"a tag must be a string, such as 'user=anna', not {tag!r}")
         if not tag or tag.encode(errors="replace").decode() != tag:
             raise Invalid(f"tag {tag!r} is empty or is not valid Unicode")
-    found = tuple(
-        dict.fromkeys(map(str.__str__, found))
-    )  # the value of an enum member, not its name
+    # Use the value of an enum member, not its name.
+    found = tuple(dict.fromkeys(map(str.__str__, found)))
     if (size := len("".join(found).encode())) > _MAX_BYTES:
         raise Invalid(
-            f"the tags have {size} bytes; the limit is 16 tags per agent and 4 per query, of 117 bytes each"
+            f"the tags have {size} bytes; "
+            "the limit is 16 tags per agent and 4 per query, of 117 bytes each"
         )
     return found
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Classifies the errors of common libraries as transient or permanent, without importing the libraries."""
+"""Classifies the errors of common libraries as transient or permanent, without importing them."""
 
 from __future__ import annotations
 
@@ -22,23 +22,26 @@ from .retry_after import MAX_RETRY_AFTER, delay_in, to_seconds
 NOT_EXECUTED = (408, 425, 429)
 BUSY = frozenset((*NOT_EXECUTED, *range(500, 600))) - {501, 505}
 BROKEN = (
-    ConnectionError, TimeoutError, asyncio.TimeoutError, concurrent.futures.TimeoutError, socket.gaierror, ssl.SSLEOFError,
+    ConnectionError,
+    TimeoutError,
+    asyncio.TimeoutError,
+    concurrent.futures.TimeoutError,
+    socket.gaierror,
+    ssl.SSLEOFError,
     http.client.IncompleteRead,
-)  # fmt: skip
+)
 UNREACHABLE = (errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTDOWN, errno.EHOSTUNREACH)
 CLASSES = {
     *("ConnectionError", "Timeout", "ChunkedEncodingError"),  # requests; botocore has the first too
     *("TimeoutError", "ProtocolError"),  # urllib3
     *("TimeoutException", "NetworkError", "RemoteProtocolError"),  # httpx
     *("ClientConnectionError", "ClientPayloadError"),  # aiohttp
-    *(
-        "APIConnectionError",
-        "ReadTimeoutError",
-        "ConnectionClosedError",
-    ),  # the SDKs of OpenAI, Anthropic and AWS
+    # From the SDKs of OpenAI, Anthropic and AWS.
+    *("APIConnectionError", "ReadTimeoutError", "ConnectionClosedError"),
 }
 GRPC = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "ABORTED")
-# The codes and types that model APIs put into an error body. An error inside a stream has no other status.
+# The codes and types that model APIs put into an error body. An error inside a stream has no other
+# status.
 KINDS = {
     **dict.fromkeys(
         (
@@ -68,28 +71,28 @@ KINDS = {
     **dict.fromkeys(("service_unavailable", "service_unavailable_error"), 503),
     "ThrottlingException": 429,
 }
-# Some errors have a misleading status. A request above the token limit per minute gets 429, but can never
-# succeed. AWS throttles with 400, and Anthropic reports missing credit with 400 or 402.
+# Some errors have a misleading status. A request above the token limit per minute gets 429, but can
+# never succeed. AWS throttles with 400, and Anthropic reports missing credit with 400 or 402.
 TOO_LARGE = re.compile(r"(?i)request too large")
 THROTTLED = re.compile(r"ThrottlingException|credit balance is too low|billing_error")
 IN_TEXT = re.compile(r"(?i)\b(?:HTTP(?: error)?|status(?: code)?|too many)\W{1,3}([45]\d\d)\b")
 PHRASES = re.compile(
-    r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)"
+    r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out"
+    r"|rate limit (exceeded|reached)"
     r"|(is|are|currently|server|model|service) overloaded"
 )
 MAX_CAUSES = 20
 MAX_TEXT = 20_000  # characters of an error message that are searched
-RETRY_DELAY = re.compile(
-    r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)"
-)  # Google's RetryInfo
+# Matches Google's RetryInfo.
+RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")
 
 
 def is_transient(error: BaseException) -> bool:
     """Report whether a step that raised this error may succeed on a retry.
 
-    Broken connections, timeouts, and retryable HTTP and gRPC statuses are transient, even if a library has wrapped
-    them in its own error. So is a message to an agent that has not started yet. An error's attribute ``transient``
-    overrides these rules.
+    Broken connections, timeouts, and retryable HTTP and gRPC statuses are transient, even if a
+    library has wrapped them in its own error. So is a message to an agent that has not started yet.
+    An error's attribute ``transient`` overrides these rules.
     """
     return bool(verdict(error))
 
@@ -123,9 +126,9 @@ def verdict(error: BaseException) -> bool | None:
 def retry_after(error: BaseException) -> float:
     """Return the delay that a service requested before the next attempt.
 
-    The delay is read from the error and from the errors that it wraps: from the headers ``retry-after-ms`` and
-    ``Retry-After``, from gRPC pushback, from Google's ``RetryInfo``, or from an attribute ``retry_after`` in
-    seconds. This function never raises.
+    The delay is read from the error and from the errors that it wraps: from the headers
+    ``retry-after-ms`` and ``Retry-After``, from gRPC pushback, from Google's ``RetryInfo``, or from
+    an attribute ``retry_after`` in seconds. This function never raises.
 
     Args:
         error: The error of any library.
@@ -142,9 +145,8 @@ def retry_after(error: BaseException) -> float:
             delay = to_seconds(info[1] or info[2])
         if delay:
             return delay
-        if (
-            isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES
-        ):  # a task group
+        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MAX_CAUSES:
+            # The error of a task group.
             errors.extend(
                 e
                 for member in members[:MAX_CAUSES]

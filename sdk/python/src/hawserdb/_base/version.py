@@ -15,7 +15,9 @@ from typing import Any
 from urllib.parse import quote
 
 FINISHED = "hawser.finished"  # the label that marks an agent's final version, in all languages
-LAST_SAVE = "hawser.last-save"  # on a version that a transaction created: the newest version that no transaction created
+# The label of a version that a transaction created. Its value is the newest version that no
+# transaction created.
+LAST_SAVE = "hawser.last-save"
 
 
 def moment(text: str) -> datetime.datetime:
@@ -38,7 +40,10 @@ def header_of(labels: Mapping[str, str] | None) -> dict[str, str]:
 
 
 def filter_of(labels: Mapping[str, str] | None) -> dict[str, list[str]]:
-    """Encode labels as the query parameters of a filter. Only a key with "=" needs the parameter that older nodes reject."""
+    """Encode labels as the query parameters of a filter.
+
+    Only a key with "=" needs the parameter that older nodes reject.
+    """
     query: dict[str, list[str]] = {}
     for key, value in (labels or {}).items():
         if "=" in f"{key}":
@@ -89,12 +94,24 @@ class Version:
         """Parse a version from a node's response."""
         origin = found.get("origin")
         return cls(
-            agent=found["agent"], number=found["version"], size=found["size"], stored_size=found["stored_size"],
-            sha256=found["sha256"], parent=found["parent"], created_at=moment(found["created_at"]), labels=found["labels"],
-            instance=found["instance"], content_type=found["content_type"], schema=found["schema"], pinned=found["pinned"],
-            state=found["state"], origin=(origin["agent"], origin["version"]) if origin else None, txn=found.get("txn", ""),
-            tags=tuple(found.get("tags", ())), order=found.get("order"),
-        )  # fmt: skip
+            agent=found["agent"],
+            number=found["version"],
+            size=found["size"],
+            stored_size=found["stored_size"],
+            sha256=found["sha256"],
+            parent=found["parent"],
+            created_at=moment(found["created_at"]),
+            labels=found["labels"],
+            instance=found["instance"],
+            content_type=found["content_type"],
+            schema=found["schema"],
+            pinned=found["pinned"],
+            state=found["state"],
+            origin=(origin["agent"], origin["version"]) if origin else None,
+            txn=found.get("txn", ""),
+            tags=tuple(found.get("tags", ())),
+            order=found.get("order"),
+        )
 
 
 @dataclass(frozen=True)
@@ -117,7 +134,7 @@ class Diff:
     changes: Sequence[Change]
     """The changes, if the states are JSON."""
     ranges: Sequence[tuple[int, int, int, int]]
-    """For other states: the start and end of each changed byte range in the old state and in the new state."""
+    """For other states: the start and end of each changed byte range, in the old and new state."""
     truncated: bool
     """Whether there may be more differences than are listed."""
 
@@ -140,7 +157,10 @@ class AgentInfo:
 
     name: str
     head: int
-    """The last number that was used. A delete uses a number too, so ``version.number`` can be lower."""
+    """The last number that was used.
+
+    A delete uses a number too, so ``version.number`` can be lower.
+    """
     versions: int
     stored_size: int
     created_at: datetime.datetime
@@ -154,6 +174,11 @@ class AgentInfo:
         """Parse an agent from a node's response."""
         head = found.get("version")
         return cls(
-            name=found["agent"], head=found["head"], versions=found["versions"], stored_size=found["stored_size"],
-            created_at=moment(found["created_at"]), owner=found["owner"], version=Version.of(head) if head else None,
-        )  # fmt: skip
+            name=found["agent"],
+            head=found["head"],
+            versions=found["versions"],
+            stored_size=found["stored_size"],
+            created_at=moment(found["created_at"]),
+            owner=found["owner"],
+            version=Version.of(head) if head else None,
+        )

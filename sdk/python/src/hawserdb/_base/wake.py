@@ -16,7 +16,7 @@ QUEUE, WAKE = "hawser.queue", "hawser.wake"
 
 
 def finite_seconds(value: object, expected: str) -> float:
-    """Return a number of seconds, or raise Invalid with a description of the ``expected`` values."""
+    """Return a number of seconds, or raise Invalid, which describes the ``expected`` values."""
     if isinstance(value, bool) or not isinstance(value, (int, float)) or not math.isfinite(value):
         raise Invalid(f"expected {expected}, but got {value!r}")
     return value
@@ -31,7 +31,8 @@ def checked_prefix(prefix: str) -> str:
     """Return the prefix of a queue as the cluster stores it."""
     if not isinstance(prefix, str) or not prefix.rstrip("/"):
         raise Invalid(
-            f"the prefix must be the first segments of the agents' names, such as 'chat', not {prefix!r}"
+            "the prefix must be the first segments of the agents' names, such as 'chat', "
+            f"not {prefix!r}"
         )
     return unicodedata.normalize("NFC", prefix.rstrip("/"))
 
@@ -49,7 +50,8 @@ def wake_labels(
     prefix, when = checked_prefix(wake[0]), wake[1]
     if not unicodedata.normalize("NFC", agent + "/").startswith(prefix + "/"):
         raise Invalid(
-            f"cannot wake agent {agent!r} in the queue {prefix!r}: the queue must be a prefix of the agent's name"
+            f"cannot wake agent {agent!r} in the queue {prefix!r}: "
+            "the queue must be a prefix of the agent's name"
         )
     if isinstance(when, datetime.datetime):
         return {QUEUE: prefix, WAKE: str(millis(when.timestamp()))}

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The asyncio API. It shares all logic with the synchronous client, and runs that logic in the module _tasks.scheduler."""
+"""The asyncio API.
+
+It shares all logic with the synchronous client, and runs that logic in the module _tasks.scheduler.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,10 @@ CONCURRENCY = 100  # the default of serve
 
 
 async def _call(function: Callable[..., T], *args: Any, always: bool = False) -> T:
-    """Await a short call, which waits only for a node's response. Unless ``always``, a cancellation drops a queued call."""
+    """Await a short call, which waits only for a node's response.
+
+    Unless ``always``, a cancellation drops a queued call.
+    """
     loop, context = asyncio.get_running_loop(), contextvars.copy_context()
     done: asyncio.Future[None] = loop.create_future()
     results: list[T] = []
@@ -90,10 +96,14 @@ async def _call(function: Callable[..., T], *args: Any, always: bool = False) ->
 async def _finish(
     outcome: concurrent.futures.Future[T], stop: Callable[[], object] | None, *, leave: bool = False
 ) -> T:
-    """Await work of another thread. A cancellation calls ``stop``, and waits until the work has ended unless ``leave``."""
+    """Await work of another thread.
+
+    A cancellation calls ``stop``, and waits until the work has ended unless ``leave``.
+    """
     try:
-        # A cancellation ends only the wrapper, because ``outcome`` is running. A wrapper that outlived this call could get
-        # the work's error just before the loop stops, and asyncio would log that error as never retrieved.
+        # A cancellation ends only the wrapper, because ``outcome`` is running. A wrapper that
+        # outlived this call could get the work's error just before the loop stops, and asyncio
+        # would log that error as never retrieved.
         return await asyncio.wrap_future(outcome)
     except asyncio.CancelledError:
         if stop:
@@ -107,7 +117,10 @@ async def _finish(
 
 
 async def _wait(function: Callable[[], T], stop: Callable[[], object], *, leave: bool = False) -> T:
-    """Await a call that may block for long, on a dedicated thread. See :func:`_finish` for ``stop`` and ``leave``."""
+    """Await a call that may block for long, on a dedicated thread.
+
+    See :func:`_finish` for ``stop`` and ``leave``.
+    """
     return cast("T", await _finish(in_thread(function), stop, leave=leave))
 
 
@@ -117,7 +130,10 @@ async def _run(
     *,
     leave: bool = False,
 ) -> T:
-    """Await a coroutine of the package as a task of the scheduler. See :func:`_finish` for ``stop`` and ``leave``."""
+    """Await a coroutine of the package as a task of the scheduler.
+
+    See :func:`_finish` for ``stop`` and ``leave``.
+    """
     return await _finish(Task(coroutine).outcome, stop, leave=leave)
 
 
@@ -134,7 +150,10 @@ async def _throttle(writer: StreamWriter) -> None:
 
 
 class _LoopBridge:
-    """Calls user functions from a thread of this package, and runs their coroutines on the user's event loop."""
+    """Calls user functions from this package's threads.
+
+    Their coroutines run on the user's event loop.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
         self.loop = loop or asyncio.get_running_loop()
@@ -147,7 +166,7 @@ class _LoopBridge:
             return block(resolve(self.start(function, *args)))
 
     def start(self, function: Callable[..., Any], *args: Any) -> Any:
-        """Call a function, and return its result, or :class:`Pending` if it has returned a coroutine."""
+        """Call a function, and return its result, or :class:`Pending` for a coroutine."""
         if self._closed:
             raise concurrent.futures.CancelledError
         with contextlib.nullcontext() if inspect.iscoroutinefunction(function) else blocking():
@@ -237,7 +256,10 @@ class AsyncAgent:
 
     @property
     def head(self) -> int:
-        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
+        """The version that this handle last loaded or saved, or 0 for none.
+
+        The next save builds on it.
+        """
         return self.sync.head
 
     save = _awaited(Agent.save)
@@ -257,15 +279,24 @@ class AsyncAgent:
     sign_stream = _awaited(Agent.sign_stream)
 
     def follow_stream(self, *, after: str | None = None) -> AsyncStreamReader:
-        """Read the agent's output stream, with ``async for``. See :meth:`Agent.follow_stream` for parameters and errors."""
+        """Read the agent's output stream, with ``async for``.
+
+        See :meth:`Agent.follow_stream` for parameters and errors.
+        """
         return AsyncStreamReader(self.sync.follow_stream(after=after))
 
     async def fork(self, name: str, *, version: int | None = None) -> AsyncAgent:
-        """Create a new agent from a version of this agent. See :meth:`Agent.fork` for parameters, result and errors."""
+        """Create a new agent from a version of this agent.
+
+        See :meth:`Agent.fork` for parameters, result and errors.
+        """
         return AsyncAgent(await _call(functools.partial(self.sync.fork, name, version=version)))
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message. See :meth:`Agent.receive` for parameters and result."""
+        """Wait for the agent's next message.
+
+        See :meth:`Agent.receive` for parameters and result.
+        """
         message = await _poll(self.sync._next_message(timeout))
         if message:
             self.sync._taken = message.number
@@ -325,9 +356,11 @@ class AsyncAgent:
         as_: Any = None,
         **kwargs: Any,
     ) -> Any:
-        """Make a call that must not happen twice. See :meth:`Agent.effect`; ``call`` may be a coroutine function.
+        """Make a call that must not happen twice.
 
-        When the claim is lost, a running call gets 30 seconds to end before it is cancelled, so that its result can be recorded.
+        See :meth:`Agent.effect`; ``call`` may be a coroutine function. When the claim is lost, a
+        running call gets 30 seconds to end before it is cancelled, so that its result can be
+        recorded.
         """
         on_loop = LoopCall(bind(id, call, args, kwargs, key_as))
 
@@ -370,7 +403,10 @@ class AsyncOwned(AsyncAgent):
 
 
 class AsyncTurn(Generic[S]):
-    """The argument of a step of :meth:`AsyncHawser.run`; see :class:`Turn`. It is valid until the step returns."""
+    """The argument of a step of :meth:`AsyncHawser.run`; see :class:`Turn`.
+
+    It is valid until the step returns.
+    """
 
     def __init__(self, turn: Turn[S]) -> None:
         self.sync = turn
@@ -390,7 +426,10 @@ class AsyncTurn(Generic[S]):
 
     @contextlib.asynccontextmanager
     async def _allow_transactions(self, *, is_operand: bool = True) -> AsyncIterator[None]:
-        """Allow transactions during a block. ``is_operand`` means that its result may be the operand of a ``+=``."""
+        """Allow transactions during a block.
+
+        ``is_operand`` means that its result may be the operand of a ``+=``.
+        """
         if self.sync._voter:
             self.sync._voter.open(self.state, is_operand=is_operand)
         try:
@@ -407,7 +446,10 @@ class AsyncTurn(Generic[S]):
     async def wait(
         self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any
     ) -> Any:
-        """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
+        """Let transactions change the state while a call or a coroutine is awaited.
+
+        See :meth:`Turn.wait`.
+        """
         if call is not None:
             async with self._allow_transactions():
                 return await (call(*args) if callable(call) else call)
@@ -489,7 +531,10 @@ class AsyncTurn(Generic[S]):
         self.sync.check()
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message, which the save after this step consumes. See :meth:`Turn.receive`."""
+        """Wait for the agent's next message, which the save after this step consumes.
+
+        See :meth:`Turn.receive`.
+        """
         async with self._allow_transactions():
             with self.sync._waiting("a message"):
                 message = await self.agent.receive(timeout=timeout)
@@ -500,20 +545,28 @@ class AsyncTurn(Generic[S]):
     async def ask(
         self, agent: str, question: Any, *, timeout: float | None = None
     ) -> Message | None:
-        """Send a question to another agent, and wait for the answer. See :meth:`Turn.ask` for parameters, result and errors."""
+        """Send a question to another agent, and wait for the answer.
+
+        See :meth:`Turn.ask` for parameters, result and errors.
+        """
         with self.sync._waiting("an answer"):
             return await _poll(self.sync._questions.ask(agent, question, timeout))
 
     async def stream(self, value: Any) -> None:
-        """Append a value to the agent's output stream. See :meth:`Turn.stream` for parameters and errors."""
+        """Append a value to the agent's output stream.
+
+        See :meth:`Turn.stream` for parameters and errors.
+        """
         await _throttle(self.sync._stream.add(value))
 
     async def save(self) -> None:
-        """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
+        """Save the state in the middle of the step.
+
+        See :meth:`Turn.save` for details and errors.
+        """
         await self._resume()
-        await _run(
-            self.sync._save_now()
-        )  # a cancelled step must not run again while its save is in flight
+        # A cancelled step must not run again while its save is in flight.
+        await _run(self.sync._save_now())
 
 
 class AsyncServeTurn(AsyncTurn[S]):
@@ -524,12 +577,18 @@ class AsyncServeTurn(AsyncTurn[S]):
     def __init__(self, turn: ServeTurn[S]) -> None:
         super().__init__(turn)
         self.woke = turn.woke
-        """Whether the agent's wake time has come. The save after this step clears that wake time."""
+        """Whether the agent's wake time has come.
+
+        The save after this step clears that wake time.
+        """
         self.sleep_until = turn.sleep_until
         self.sleep_for = turn.sleep_for
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Return the agent's next message, by default without waiting. See :meth:`ServeTurn.receive`."""
+        """Return the agent's next message, by default without waiting.
+
+        See :meth:`ServeTurn.receive`.
+        """
         return None if self.sync._is_full() else await super().receive(timeout=timeout or 0)
 
 
@@ -580,7 +639,10 @@ class AsyncWatch:
 
 
 class AsyncStreamReader:
-    """A :class:`StreamReader` for ``async for`` and ``async with``. After a cancelled wait, it continues without loss."""
+    """A :class:`StreamReader` for ``async for`` and ``async with``.
+
+    After a cancelled wait, it continues without loss.
+    """
 
     def __init__(self, sync: StreamReader) -> None:
         self.sync = sync
@@ -598,7 +660,10 @@ class AsyncStreamReader:
 
     @property
     def position(self) -> str:
-        """The id of the last event that has arrived. With ``after="now"``, a block starts with the stream's last id."""
+        """The id of the last event that has arrived.
+
+        With ``after="now"``, a block starts with the stream's last id.
+        """
         return self.sync.position
 
     def close(self) -> None:
@@ -623,7 +688,10 @@ class AsyncTransaction:
         self.sync = sync
 
     async def load(self, name: str) -> Any:
-        """Load the state of an agent; changes to it are saved. See :meth:`Transaction.load` for parameters and result."""
+        """Load the state of an agent; changes to it are saved.
+
+        See :meth:`Transaction.load` for parameters and result.
+        """
         return await _call(self.sync.__getitem__, name)
 
     async def save(self, name: str, state: Any) -> None:
@@ -668,7 +736,10 @@ class AsyncHawser:
         self.close()
 
     def close(self) -> None:
-        """End the watches and stream readers, and close the connections. See :meth:`Hawser.close`."""
+        """End the watches and stream readers, and close the connections.
+
+        See :meth:`Hawser.close`.
+        """
         self.sync.close()
 
     @property
@@ -684,7 +755,10 @@ class AsyncHawser:
     call = _awaited(Hawser.call)
 
     def agent(self, name: str) -> AsyncAgent:
-        """Return a new handle for an agent, which need not exist. See :meth:`Hawser.agent` for parameters and errors."""
+        """Return a new handle for an agent, which need not exist.
+
+        See :meth:`Hawser.agent` for parameters and errors.
+        """
         return AsyncAgent(self.sync.agent(name))
 
     agents = _iterated(Hawser.agents)
@@ -700,9 +774,8 @@ class AsyncHawser:
     ) -> list[Version]:
         """Save several agents at once or none. See :meth:`Hawser.save_all`."""
 
-        def unwrap(
-            given: Any,
-        ) -> Any:  # Hawser.save_all rejects the arguments that have another form
+        def unwrap(given: Any) -> Any:
+            # Hawser.save_all rejects the arguments that have another form.
             return (
                 {getattr(key, "sync", key): value for key, value in given.items()}
                 if isinstance(given, Mapping)
@@ -746,7 +819,10 @@ class AsyncHawser:
         check: Callable[[], object] | None = None,
         ttl: float = TTL,
     ) -> AsyncIterator[None]:
-        """Register as an instance of a service during a block. See :meth:`Hawser.register`; ``check`` may be async."""
+        """Register as an instance of a service during a block.
+
+        See :meth:`Hawser.register`; ``check`` may be async.
+        """
         bridge = _LoopBridge()
         registration = Registration(
             self.sync,
@@ -771,13 +847,19 @@ class AsyncHawser:
     def watch(
         self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None
     ) -> AsyncWatch:
-        """Watch the events of agents and locks, with ``async for``. See :meth:`Hawser.watch` for parameters."""
+        """Watch the events of agents and locks, with ``async for``.
+
+        See :meth:`Hawser.watch` for parameters.
+        """
         return AsyncWatch(functools.partial(Watch, self.sync, prefix, list(kinds), after))
 
     async def ask(
         self, agent: str, question: Any, *, timeout: float | None = None
     ) -> Message | None:
-        """Send a question to an agent, and wait for the answer. See :meth:`Hawser.ask` for parameters and result."""
+        """Send a question to an agent, and wait for the answer.
+
+        See :meth:`Hawser.ask` for parameters and result.
+        """
         async with AsyncAgent(self.sync._asker()).claim(ttl=ASKER_TTL) as own:
             questions = Questions(own.sync)
             try:
@@ -873,8 +955,8 @@ class AsyncHawser:
     ) -> None:
         """Run a coroutine step whenever an agent below a prefix is due. See :meth:`Hawser.serve`.
 
-        A step is cancelled when it loses its claim or exceeds ``step_limit``. ``stop`` lets the running steps finish,
-        and cancelling this call cancels them at once.
+        A step is cancelled when it loses its claim or exceeds ``step_limit``. ``stop`` lets the
+        running steps finish, and cancelling this call cancels them at once.
         """
         require_functions(step=step, check=check)
         loop = asyncio.get_running_loop()

@@ -17,10 +17,10 @@ from .._tasks.waits import Pending
 
 
 class LoopCall:
-    """Calls a function on a thread of the scheduler, and awaits its result on the caller's event loop.
+    """Calls a function on a scheduler thread, and awaits its result on the caller's loop.
 
-    The effect waits until a cancelled coroutine has finished, so a result that arrives despite the cancellation is
-    recorded.
+    The effect waits until a cancelled coroutine has finished, so a result that arrives despite the
+    cancellation is recorded.
     """
 
     def __init__(self, function: Callable[..., Any]) -> None:
@@ -42,15 +42,17 @@ class LoopCall:
 
     async def _run(self, awaitable: Awaitable[Any]) -> Any:
         self._task = asyncio.current_task()
-        if self._is_cancelled and inspect.iscoroutine(
-            awaitable
-        ):  # any other awaitable may have started
+        if self._is_cancelled and inspect.iscoroutine(awaitable):
+            # Any other awaitable may have started.
             awaitable.close()
             raise NotCalled
         return await awaitable
 
     def cancel(self, after: float) -> None:
-        """Refuse new calls, and cancel a running coroutine after ``after`` seconds. Any thread may call this method."""
+        """Refuse new calls, and cancel a running coroutine after ``after`` seconds.
+
+        Any thread may call this method.
+        """
         self._is_cancelled = True
         if task := self._task:
             self._loop.call_soon_threadsafe(lambda: self._loop.call_later(after, task.cancel))

@@ -50,24 +50,27 @@ CONCURRENCY = 8  # the default of serve
 
 
 class Hawser:
-    """A client of a Hawser cluster. All threads of a process can share it, and it keeps working after a fork.
+    """A client of a Hawser cluster.
 
-    Token and certificate files are read again when they change. Credentials that you omit come from
-    ``$HAWSER_TOKEN``, ``$HAWSER_TOKEN_FILE``, ``$HAWSER_TLS_CA`` and so on, or from a context.
+    All threads of a process can share it, and it keeps working after a fork. Token and certificate
+    files are read again when they change. Credentials that you omit come from ``$HAWSER_TOKEN``,
+    ``$HAWSER_TOKEN_FILE``, ``$HAWSER_TLS_CA`` and so on, or from a context.
 
     Args:
-        url: The addresses of nodes, separated by commas, or ``file:PATH`` to run a node on a local folder. A folder
-            ignores all credentials. The default is ``$HAWSER_URL``, or the node on this machine.
+        url: The addresses of nodes, separated by commas, or ``file:PATH`` to run a node on a local
+            folder. A folder ignores all credentials. The default is ``$HAWSER_URL``, or the node on
+            this machine.
         namespace: The namespace of all calls.
         token: The token that authenticates the caller.
-        timeout: The seconds for one call, including its retries. Time spent sending or receiving a state does not count.
+        timeout: The seconds for one call, including its retries. Time spent sending or receiving a
+            state does not count.
         token_file: A file that contains the token.
         tls_ca: A file with the certificates to trust for https.
         tls_client_cert: A file with a client certificate that authenticates the caller.
         tls_client_key: A file with the key of that certificate.
         context: The name of a context of the command ``hawser context``.
-        stream_ttl: The seconds for which the output streams that this client writes keep each event, at most 30 days.
-            The default is 24 hours.
+        stream_ttl: The seconds for which the output streams that this client writes keep each
+            event, at most 30 days. The default is 24 hours.
     """
 
     def __init__(
@@ -115,7 +118,8 @@ class Hawser:
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""
-        # "hawser agent run" claims an agent for its command, and passes the name and fence in the environment.
+        # "hawser agent run" claims an agent for its command, and passes the name and fence in the
+        # environment.
         self._given = {os.environ.get("HAWSER_AGENT"): os.environ.get("HAWSER_FENCE")}
 
     def __enter__(self) -> Self:
@@ -125,9 +129,10 @@ class Hawser:
         self.close()
 
     def close(self) -> None:
-        """End the watches and stream readers, close the connections, and stop keeping a folder's node running.
+        """End the watches and stream readers, and close the connections.
 
-        A call in progress continues, and closes its connection when it ends. The client can be used again.
+        The client also stops keeping a folder's node running. A call in progress continues, and
+        closes its connection when it ends. The client can be used again.
         """
         self._transport.close()
 
@@ -147,7 +152,9 @@ class Hawser:
     def call(
         self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
     ) -> Answer:
-        """Call a route of the HTTP API within the namespace. Use it for routes that have no method in this package.
+        """Call a route of the HTTP API within the namespace.
+
+        Use it for routes that have no method in this package.
 
         Args:
             method: The HTTP method.
@@ -168,7 +175,10 @@ class Hawser:
     async def _request(
         self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **kwargs: Any
     ) -> Answer:
-        """Do what :meth:`call` does, for a request that the node may hold for long. See the module _tasks.waits."""
+        """Do what :meth:`call` does, for a request that the node may hold for long.
+
+        See the module _tasks.waits.
+        """
         if not await can_suspend():
             return self.call(method, path, query=query, **kwargs)
         return await self._transport.request(
@@ -216,7 +226,8 @@ class Hawser:
             tags: One to four tags that the agents must all have. Put the rarest tag first.
 
         Yields:
-            Information about each agent, sorted by name. With ``tags``, the highest order is first: by default the newest agent.
+            Information about each agent, sorted by name. With ``tags``, the highest order is first:
+            by default the newest agent.
 
         Raises:
             Invalid: ``tags`` is empty or exceeds a limit.
@@ -253,14 +264,16 @@ class Hawser:
             keep_weekly: The number of weeks for which to keep one version each.
             keep_all: Keep every version. It excludes the other ``keep_`` arguments.
             expire_after: Delete agents that nobody has changed for this time.
-            expire_finished_after: Delete only finished agents after this time, such as runs that are done or cancelled.
+            expire_finished_after: Delete only finished agents after this time, such as runs that
+                are done or cancelled.
             dry_run: Only count the versions, and change nothing.
 
         Returns:
             The number of versions that the rules remove.
 
         Raises:
-            Invalid: Both or neither of ``keep_all`` and a rule are given, or a period is not a ``timedelta``.
+            Invalid: Both or neither of ``keep_all`` and a rule are given, or a period is not a
+                ``timedelta``.
         """
         counts = {
             "keep_last": keep_last,
@@ -288,7 +301,7 @@ class Hawser:
         return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
 
     def remove_retention(self, prefix: str = "") -> None:
-        """Remove the retention rules of a prefix, so that the rules of the next shorter prefix apply.
+        """Remove a prefix's retention rules, so that those of the next shorter prefix apply.
 
         Args:
             prefix: The prefix that was given to :meth:`Hawser.set_retention`.
@@ -305,7 +318,8 @@ class Hawser:
         """Save several agents atomically, each on top of the version that its handle has loaded.
 
         >>> alice, bob = hawser.agent("alice"), hawser.agent("bob")
-        >>> [version.number for version in hawser.save_all({alice: {"balance": 100}, bob: {"balance": 0}})]
+        >>> versions = hawser.save_all({alice: {"balance": 100}, bob: {"balance": 0}})
+        >>> [version.number for version in versions]
         [1, 1]
 
         Args:
@@ -317,7 +331,8 @@ class Hawser:
             The new versions.
 
         Raises:
-            Conflict: Another writer has saved one of the agents since it was loaded. Nothing is saved.
+            Conflict: Another writer has saved one of the agents since it was loaded. Nothing is
+                saved.
             TooLarge: The differences exceed the limit.
         """
         tags, order = {} if tags is None else tags, {} if order is None else order
@@ -325,7 +340,8 @@ class Hawser:
             isinstance(given, Mapping) and given.keys() <= states.keys() for given in (tags, order)
         ):
             raise TypeError(
-                "tags and order must be dicts whose keys are handles in states, such as tags={agent: ['user=anna']}"
+                "tags and order must be dicts whose keys are handles in states, "
+                "such as tags={agent: ['user=anna']}"
             )
         taggings = {agent: Tagging.of(tags.get(agent), order.get(agent)) for agent in states}
         return save_all(
@@ -338,7 +354,9 @@ class Hawser:
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:
-        """Change several agents atomically in a ``with`` block. If the block raises an exception, nothing is changed.
+        """Change several agents atomically in a ``with`` block.
+
+        If the block raises an exception, nothing is changed.
 
         >>> with hawser.transaction() as t:
         ...     t["alice"], t["bob"] = {"balance": 100}, {"balance": 0}
@@ -352,7 +370,8 @@ class Hawser:
             The states of the agents, by name. They are saved at the end of the block.
 
         Raises:
-            Conflict: Another writer has saved one of the agents in the meantime. Nothing is changed.
+            Conflict: Another writer has saved one of the agents in the meantime. Nothing is
+                changed.
         """
         transaction = Transaction(self)
         yield transaction
@@ -417,22 +436,25 @@ class Hawser:
             start: The state of a new agent.
             ttl: The seconds after the death of the owner until another process takes over.
             once: Whether an agent that is done stays done for processes that start later.
-            step_limit: The seconds that a step may show no progress before another process takes over. Saves,
-                messages, the start and end of an effect, and ``turn.progress()`` are progress. By default the
-                limit adapts to the agent: it is at least 20 s, and at least 10 minutes during an effect.
-            transient: Reports whether a step that raised an error is retried. The pause lasts at most 3 s, or
-                as long as the service requests with ``Retry-After``.
+            step_limit: The seconds that a step may show no progress before another process takes
+                over. Saves, messages, the start and end of an effect, and ``turn.progress()`` are
+                progress. By default the limit adapts to the agent: it is at least 20 s, and at
+                least 10 minutes during an effect.
+            transient: Reports whether a step that raised an error is retried. The pause lasts at
+                most 3 s, or as long as the service requests with ``Retry-After``.
             schema: The name of the state's format, which is stored with each version.
             migrations: A function for each older schema, which converts a state to ``schema``.
-            check: Gets a restored state, and raises or returns False if the steps cannot use it. The agent
-                then rolls back to the newest version that ``check`` accepts.
-            prepare: Votes in transactions (:meth:`Hawser.transact`), between steps and while a step waits. It
-                changes a copy of the state or returns the next state, or raises :class:`VoteNo`. It may be
-                called more than once for a transaction, and must change nothing else.
+            check: Gets a restored state, and raises or returns False if the steps cannot use it.
+                The agent then rolls back to the newest version that ``check`` accepts.
+            prepare: Votes in transactions (:meth:`Hawser.transact`), between steps and while a step
+                waits. It changes a copy of the state or returns the next state, or raises
+                :class:`VoteNo`. It may be called more than once for a transaction, and must change
+                nothing else.
             checks: Health checks of this process, by name; see :class:`Check`.
             failover: Whether a healthy standby takes over if a check fails or a step hangs.
-            wait_for_resolution: Whether to wait when a step raises :class:`EffectUnknown`, and to repeat the
-                step after the effect is resolved. By default the owner raises that error, and then each standby.
+            wait_for_resolution: Whether to wait when a step raises :class:`EffectUnknown`, and to
+                repeat the step after the effect is resolved. By default the owner raises that
+                error, and then each standby.
 
         Returns:
             The state that the last step saved.
@@ -478,7 +500,9 @@ class Hawser:
         stop: threading.Event | None = None,
         grace: float = GRACE,
     ) -> None:
-        """Run a step whenever an agent below a prefix gets a message or reaches its wake time. Idle agents need no process.
+        """Run a step whenever an agent below a prefix gets a message or reaches its wake time.
+
+        Idle agents need no process.
 
         >>> import threading
         >>> stop = threading.Event()
@@ -490,26 +514,32 @@ class Hawser:
         >>> hawser.agent("chat/ada").load()
         ['hello']
 
-        Call it in any number of processes. Each agent runs one step at a time, which is saved as in :meth:`Hawser.run`.
-        A step that raises is logged, and retried after a delay that grows to a minute.
+        Call it in any number of processes. Each agent runs one step at a time, which is saved as in
+        :meth:`Hawser.run`. A step that raises is logged, and retried after a delay that grows to a
+        minute.
 
         Args:
             prefix: The first segments of the agents' names.
-            step: The function that does one step. It gets a :class:`ServeTurn`, and is called on several threads.
+            step: The function that does one step. It gets a :class:`ServeTurn`, and is called on
+                several threads.
             start: The state of an agent that a message has created.
-            concurrency: The number of agents that this call runs at a time. The default is 8, or 100 for async steps.
-            ttl: The seconds after the death of this process until another process repeats its steps.
-            step_limit: The seconds that a step may show no progress before it loses the agent and is repeated.
-                None sets no limit.
+            concurrency: The number of agents that this call runs at a time. The default is 8, or
+                100 for async steps.
+            ttl: The seconds after the death of this process until another process repeats its
+                steps.
+            step_limit: The seconds that a step may show no progress before it loses the agent and
+                is repeated. None sets no limit.
             schema: The name of the state's format, which is stored with each version.
             migrations: A function for each older schema, which converts a state to ``schema``.
             check: Validates a restored state, as in :meth:`Hawser.run`.
-            stop: Set this event to stop. ``KeyboardInterrupt`` stops in the same way, and is then raised.
+            stop: Set this event to stop. ``KeyboardInterrupt`` stops in the same way, and is then
+                raised.
             grace: The seconds that running steps get to finish after a stop.
 
         Raises:
             Invalid: An argument is out of range, or ``start`` cannot be stored.
-            HawserError: The cluster permanently refuses to hand out the agents, for example without a permission.
+            HawserError: The cluster permanently refuses to hand out the agents, for example without
+                a permission.
         """
         options: dict[str, Any] = {
             "start": start,
@@ -532,8 +562,8 @@ class Hawser:
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Ask the owners of agents to change them atomically.
 
-        Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and votes.
-        In a step, use :meth:`Turn.transact` instead.
+        Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and
+        votes. In a step, use :meth:`Turn.transact` instead.
 
         Args:
             payloads: The payload for each agent, by name.
@@ -544,7 +574,8 @@ class Hawser:
 
         Raises:
             Aborted: An owner voted no, or did not vote in time. Nothing is changed.
-            OutcomeUnknown: The transaction may have committed. The states of the agents show whether it did.
+            OutcomeUnknown: The transaction may have committed. The states of the agents show
+                whether it did.
             NotFound: One of the agents does not exist.
             Invalid: ``timeout`` is out of range.
         """
@@ -563,8 +594,8 @@ class Hawser:
     ) -> Iterator[None]:
         """Register this process as an instance of a service during a ``with`` block.
 
-        The instance is named by :meth:`Hawser.instance`, and registers again automatically after an outage.
-        ``load`` and ``check`` are called once per second on a background thread.
+        The instance is named by :meth:`Hawser.instance`, and registers again automatically after an
+        outage. ``load`` and ``check`` are called once per second on a background thread.
 
         >>> with hawser.register("search", "10.0.0.7:8080"):
         ...     hawser.service("search").call(lambda instance: "asked " + instance.address)
@@ -605,7 +636,10 @@ class Hawser:
         return Service(self, name, CallPolicy(name, **policy))
 
     def _name_of(self, agent: str) -> str:
-        """Return the name of an agent. $HAWSER_AGENT of `hawser agent run` has the namespace before the name."""
+        """Return the name of an agent.
+
+        `hawser agent run` puts the namespace before the name in $HAWSER_AGENT.
+        """
         return agent.removeprefix(self.namespace + "/") if self._given.get(agent) else agent
 
     def _asker(self) -> Agent:
@@ -615,7 +649,8 @@ class Hawser:
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
         """Send a question to an agent from an ordinary program, and wait for the answer.
 
-        The answer is lost if this process dies. In a step, use :meth:`Turn.ask`, which finds the answer again.
+        The answer is lost if this process dies. In a step, use :meth:`Turn.ask`, which finds the
+        answer again.
 
         Args:
             agent: The name of the agent to ask.

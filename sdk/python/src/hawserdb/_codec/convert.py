@@ -3,7 +3,8 @@
 
 """Converts the recorded result of an effect to the type that ``as_`` names.
 
-Unlike the conversion of states, it accepts values that already have their types, and rejects values that do not match.
+Unlike the conversion of states, it accepts values that already have their types, and rejects values
+that do not match.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ FROM_TEXT = (uuid.UUID, decimal.Decimal, pathlib.PurePath)
 
 
 def convert(value: Any, hint: Any) -> Any:
-    """Return a value as the type that a hint names, or raise Invalid with the path of the first mismatch."""
+    """Return a value as the type that a hint names.
+
+    Raise Invalid with the path of the first mismatch.
+    """
     return _at("result", value, hint, {})
 
 
@@ -41,9 +45,8 @@ def _at(path: str, value: Any, hint: Any, variables: TypeVars) -> Any:
         return _convert(path, value, hint, variables)
     except Invalid:
         raise
-    except (
-        Exception
-    ) as error:  # raised by a constructor or a validator, whose text may quote the value
+    except Exception as error:
+        # A constructor or a validator has raised the error, whose text may quote the value.
         raise _mismatch(path, value, hint, f" ({type(error).__name__})") from error
 
 
@@ -134,7 +137,10 @@ def _has_fields(kind: type) -> bool:
 
 
 def _distance(value: Any, member: Any) -> int:
-    """Rank a member of a union: the value's own class first, then the classes whose fields best match its keys."""
+    """Rank a member of a union.
+
+    The value's own class comes first, then the classes whose fields best match its keys.
+    """
     if type(value) is member:
         return -1
     fields = getattr(member, "__dataclass_fields__", None) or getattr(member, "model_fields", None)
@@ -175,7 +181,10 @@ def _record(path: str, value: Any, kind: Any, variables: TypeVars) -> Any:
 
 
 def _model(value: Any, kind: Any) -> Any:
-    """Return an instance of a pydantic model. A recorded model has the names of its fields, not their aliases."""
+    """Return an instance of a pydantic model.
+
+    A recorded model has the names of its fields, not their aliases.
+    """
     try:
         text = json.dumps(value)
     except TypeError:

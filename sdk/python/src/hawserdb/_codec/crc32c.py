@@ -41,7 +41,10 @@ def _remainder(value: int) -> int:
 
 @functools.cache
 def _exponents(power: int) -> tuple[int, ...]:
-    """Return the exponents of the terms of x**power modulo the polynomial. The argument is a power of two."""
+    """Return the exponents of the terms of x**power modulo the polynomial.
+
+    The argument is a power of two.
+    """
     if power == 1:
         return (1,)
     square = _remainder(sum(1 << 2 * exponent for exponent in _exponents(power // 2)))

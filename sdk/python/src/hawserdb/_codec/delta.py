@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Encodes and applies deltas between two versions of a state, in the format of internal/codec/delta/FORMAT.md."""
+"""Encodes and applies deltas between two versions of a state.
+
+internal/codec/delta/FORMAT.md describes the format.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,12 @@ BLOCK = 256  # bytes of the smallest range that is compared at once
 MAX_INSERTED = 1 << 20  # max inserted bytes
 MAX_COPIES = 1000  # finding this many copies takes 30 ms
 MIN_HINTED = 128  # bytes of the shortest copy that a hint yields
-MIN_SEARCHED = (
-    2 << 10
-)  # bytes between two known copies below which the encoder does not search for more
+# Bytes between two known copies below which the encoder does not search for more.
+MIN_SEARCHED = 2 << 10
 
 
 class Copy(NamedTuple):
-    """A range of ``size`` bytes at offset ``source`` of the base that is at offset ``target`` of the new state."""
+    """``size`` bytes at offset ``source`` of the base, and ``target`` of the new state."""
 
     source: int
     target: int
@@ -33,13 +35,14 @@ class Copy(NamedTuple):
 def encode(base: bytes, new: bytes, known: Sequence[Copy] = ()) -> bytes | None:
     """Return a delta that turns ``base`` into ``new``, or None if they differ too much.
 
-    The encoder finds insertions, replacements and deletions, in about 1 ms per MiB if there are few changes.
-    Reordered parts are encoded as insertions. It searches only between the ``known`` copies, which must be in the
-    order of ``new``.
+    The encoder finds insertions, replacements and deletions, in about 1 ms per MiB if there are few
+    changes. Reordered parts are encoded as insertions. It searches only between the ``known``
+    copies, which must be in the order of ``new``.
 
-    A save may send the delta instead of the state. It then sends :data:`CONTENT_TYPE` as Content-Type, the state's
-    content type in Hawser-Content-Type, the version of ``base`` in If-Match, and the Repr-Digest of ``new``. The
-    error ``keyframe_needed`` requests the whole state.
+    A save may send the delta instead of the state. It then sends :data:`CONTENT_TYPE` as
+    Content-Type, the state's content type in Hawser-Content-Type, the version of ``base`` in
+    If-Match, and the Repr-Digest of ``new``. The error ``keyframe_needed`` requests the whole
+    state.
     """
     operations, literals = bytearray(), bytearray()
     at = done = 0  # the offsets in base and in new where the last copy ended
@@ -62,7 +65,10 @@ def encode(base: bytes, new: bytes, known: Sequence[Copy] = ()) -> bytes | None:
 
 
 def apply(base: bytes, delta: bytes) -> bytes:
-    """Apply a delta to ``base`` and return the result. The literals must be uncompressed (format 0x10)."""
+    """Apply a delta to ``base`` and return the result.
+
+    The literals must be uncompressed (format 0x10).
+    """
     numbers = _numbers(delta, 1)
     _, size, literals, operations = (next(numbers) for _ in range(4))
     begin = len(delta) - literals - operations
@@ -87,7 +93,10 @@ def common_prefix(a: bytes, b: bytes) -> int:
 
 
 def copies_at(base: bytes, new: bytes, hints: Sequence[tuple[int, int]]) -> list[Copy]:
-    """Return the copies that start at pairs of offsets in ``base`` and ``new``. Offsets at which the bytes differ are ignored."""
+    """Return the copies that start at pairs of offsets in ``base`` and ``new``.
+
+    Offsets at which the bytes differ are ignored.
+    """
     copies, done = [], 0
     for source, target in hints:
         if target >= done and (size := _match_length(base, source, new, target)) >= MIN_HINTED:
@@ -118,7 +127,10 @@ def _search(base: bytes, new: bytes) -> Iterator[Copy]:
 
 
 def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, int]:
-    """Return the next copy's offset in base, the number of bytes to insert before it, and its length."""
+    """Return the next copy's offset in base, the bytes to insert before it, and its length.
+
+    The bytes to insert are given as a count.
+    """
     same = _match_length(base, at, new, done)
     if same:
         return at, 0, same
@@ -149,9 +161,8 @@ def _match_length(a: bytes, i: int, b: bytes, j: int) -> int:
         step = step // 2 if is_near else step * 2
     if same >= limit:
         return same
-    size = min(
-        BLOCK, limit - same
-    )  # this block contains the first difference, which is the highest bit of the XOR
+    # This block contains the first difference, which is the highest bit of the XOR.
+    size = min(BLOCK, limit - same)
     bits = int.from_bytes(a[i + same : i + same + size], "big") ^ int.from_bytes(
         b[j + same : j + same + size], "big"
     )

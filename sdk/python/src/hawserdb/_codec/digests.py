@@ -37,12 +37,14 @@ def digest_of(parts: Iterable[bytes]) -> str:
 
 @dataclasses.dataclass
 class Container:
-    """A JSON array or object that contains a field with its default value. Other JSON is rendered once, as a string."""
+    """A JSON array or object that contains a field with its default value.
+
+    Other JSON is rendered once, as a string.
+    """
 
     brackets: str
-    parts: list[
-        tuple[int, str, Container | str]
-    ]  # the number of the field or -1, the key with its colon, the value
+    # For each part: the number of its field or -1, its key with the colon, and its value.
+    parts: list[tuple[int, str, Container | str]]
     is_set: bool = False
 
 
@@ -52,8 +54,9 @@ class Search:
     Args:
         to_json: Returns the JSON data of a value, or raises an error.
         compact: The JSON has the unsorted, compact form of release 0.1.0.
-        calls_factories: Default factories may be called, although they can have side effects. Otherwise
-            a field with a factory counts as having its default if it is an empty collection.
+        calls_factories: Default factories may be called, although they can have side effects.
+            Otherwise a field with a factory counts as having its default if it is an empty
+            collection.
     """
 
     def __init__(
@@ -67,18 +70,22 @@ class Search:
         self._cost = 0  # cost of one attempt
 
     def add(self, value: Any, data: Any, encoded: bytes, suffix: bytes) -> None:
-        """Add an argument: its JSON data if it has any, its encoded form, and the bytes that follow that form in the digest."""
+        """Add an argument.
+
+        It consists of its JSON data if it has any, its encoded form, and the bytes that follow that
+        form in the digest.
+        """
         tree = self._tree(value, data)
         self._args.append((tree or encoded, suffix))
         self._cost += len(encoded) + len(suffix) + PART_COST
 
     def finds(self, digest: str) -> bool:
-        """Report whether the arguments have the digest when some fields with default values are omitted."""
+        """Report whether the arguments have the digest without some default-valued fields."""
         attempts = min(MAX_ATTEMPTS, max(MAX_COST // max(self._cost, 1), 8))
         return digest in itertools.islice(self.digests(), attempts)
 
     def digests(self) -> Iterator[str]:
-        """Yield the digests of the arguments without some fields that have default values, the likeliest first."""
+        """Yield the arguments' digests without some default-valued fields, likeliest first."""
         for omitted in self._omissions():
             yield digest_of(
                 (arg if isinstance(arg, bytes) else self._render(arg, omitted).encode()) + suffix
@@ -86,7 +93,10 @@ class Search:
             )
 
     def _omissions(self) -> Iterator[frozenset[int]]:
-        """Yield the sets of fields to omit. New fields are usually few, or adjacent, or the last of their class."""
+        """Yield the sets of fields to omit.
+
+        New fields are usually few, or adjacent, or the last of their class.
+        """
         by_class: dict[type, list[int]] = {}
         for field, number in self._numbers.items():
             if field not in self._explicit:
@@ -122,7 +132,7 @@ class Search:
                 yield omitted
 
     def _tree(self, value: Any, data: Any) -> Container | None:
-        """Return the tree for the JSON data of a value, or None if the value contains no field with its default."""
+        """Return the tree for a value's JSON data, or None if no field in it has its default."""
         if not isinstance(data, (dict, list)):
             return None
         children, numbers = self._children(value, data)
@@ -146,7 +156,10 @@ class Search:
         )
 
     def _children(self, value: Any, data: Any) -> tuple[dict[Any, Any], dict[Any, int]]:
-        """Return the parts of a value, and the numbers of its fields that have their defaults, by their keys in data."""
+        """Return a value's parts, and the numbers of its fields that have their defaults.
+
+        Both are indexed by their keys in data.
+        """
         if isinstance(value, Mapping):
             return dict(
                 value.items() if isinstance(data, dict) else enumerate(map(list, value.items()))
@@ -198,7 +211,10 @@ class Search:
         return children, numbers
 
     def _is_default(self, value: Any, default: Default, others: dict[str, Any]) -> bool:
-        """Report whether a value may be a field's default. A factory such as uuid4 may have returned any value."""
+        """Report whether a value may be a field's default.
+
+        A factory such as uuid4 may have returned any value.
+        """
         with contextlib.suppress(Exception):
             expected = default(others)
             if expected is value:

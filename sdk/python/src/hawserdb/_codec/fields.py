@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Fields of dataclasses, pydantic models and named tuples, and how a recorded value fits a class that has changed."""
+"""Fields of dataclasses, pydantic models and named tuples.
+
+The module also fits a recorded value to a class that has changed.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +13,17 @@ import functools
 from collections.abc import Callable, Collection
 from typing import Any
 
-# Returns the default value of a field. Its argument maps the names of the other fields to their values.
+# Returns the default value of a field. Its argument maps the names of the other fields to their
+# values.
 Default = Callable[[dict[str, Any]], Any]
 
 
 @functools.lru_cache(maxsize=1024)
 def fields_of(cls: Any) -> dict[str, Default | None]:
-    """Return the fields of a class in order, each with its default or None. Other classes have no fields."""
+    """Return the fields of a class in order, each with its default or None.
+
+    Other classes have no fields.
+    """
     if dataclasses.is_dataclass(cls):
         return {
             field.name: _default(field.default, field.default_factory)
@@ -39,9 +46,8 @@ def fields_of(cls: Any) -> dict[str, Default | None]:
 def _default(value: Any, factory: Any = dataclasses.MISSING) -> Default | None:
     if factory is not dataclasses.MISSING:
         return lambda _: factory()
-    if type(value).__name__ == "FieldInfo" and hasattr(
-        value, "is_required"
-    ):  # in a pydantic dataclass
+    if type(value).__name__ == "FieldInfo" and hasattr(value, "is_required"):
+        # A field of a pydantic dataclass.
         return None if value.is_required() else _model_default(value)
     return None if value is dataclasses.MISSING else lambda _: value
 
@@ -59,10 +65,8 @@ def has_factory(cls: Any, name: str) -> bool:
         if dataclasses.is_dataclass(cls)
         else getattr(cls, "model_fields", {}).get(name)
     )
-    holders = (
-        field,
-        getattr(field, "default", None),
-    )  # the default in a pydantic dataclass can be a FieldInfo
+    # The default in a pydantic dataclass can be a FieldInfo.
+    holders = (field, getattr(field, "default", None))
     return any(
         getattr(holder, "default_factory", None) not in (None, dataclasses.MISSING)
         for holder in holders

@@ -47,7 +47,10 @@ class Snapshot(NamedTuple):
 
     @classmethod
     def take(cls, level: list[Any]) -> Snapshot | None:
-        """Return a snapshot of the values in a list, or None if they contain an object whose changes it cannot detect."""
+        """Return a snapshot of the values in a list.
+
+        Return None if they contain an object whose changes a snapshot cannot detect.
+        """
         containers: list[Any] = []
         members: list[Any] = []
         dicts: list[dict[str, Any]] = []
@@ -60,9 +63,8 @@ class Snapshot(NamedTuple):
             is_native = is_native and kinds <= _NATIVE
             if kinds.isdisjoint(_CONTAINERS):
                 lengths = list(map(len, containers))
-                is_consistent = sum(lengths) == len(
-                    members
-                )  # another thread may have resized a container
+                # Another thread may have resized a container.
+                is_consistent = sum(lengths) == len(members)
                 return (
                     cls(containers, lengths, members, dicts, values, is_native)
                     if is_consistent

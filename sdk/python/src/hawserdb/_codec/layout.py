@@ -23,10 +23,8 @@ from .identity import Snapshot, are_identical
 
 MIN_SIZE = 4 << 10  # bytes of JSON below which encoding a value is cheaper than tracking it
 BLOCK_SIZE = 32 << 10  # bytes of JSON that a block should not exceed
-FIRST_ITEMS, MAX_ITEMS = (
-    16,
-    4096,
-)  # items in the first block of a run of new items, and in any block
+# The number of items in the first block of new items, and the max number in any block.
+FIRST_ITEMS, MAX_ITEMS = 16, 4096
 MAX_FIELDS, MAX_DEPTH = 64, 4  # limits of records
 OVERHEAD = 512  # approximate bytes of memory for a block or a field
 
@@ -38,7 +36,7 @@ class _Block(NamedTuple):
     size: int
     """The length of the JSON, without a comma after it."""
     is_decoded: bool = False
-    """Whether :func:`decode` created the members, so that they are plain JSON and share no objects."""
+    """Whether :func:`decode` created the members, which are then plain, unshared JSON."""
 
 
 class _Sequence(NamedTuple):
@@ -69,9 +67,10 @@ Layout = _Record | _Sequence | _Small
 
 
 def encode(state: Any, previous: bytes, layout: Layout | None) -> tuple[bytes, Layout, list[Copy]]:
-    """Return the state's JSON, its layout, and the ranges that were copied from ``previous``, which has the given layout.
+    """Return the state's JSON, its layout, and the ranges that were copied from ``previous``.
 
-    The JSON equals that of ``_state.encode``. Any exception means that the caller must use that function instead.
+    The given layout is that of ``previous``. The JSON equals that of ``_state.encode``. Any
+    exception means that the caller must use that function instead.
     """
     writer = _Writer(previous)
     layout = writer.write(state, layout, 0, 0)
@@ -88,7 +87,10 @@ class _Writer:
         self._size = 0
 
     def write(self, value: Any, old: Layout | None, old_start: int, depth: int) -> Layout:
-        """Write a value. The previous value at its path has the layout ``old``, and its JSON begins at ``old_start``."""
+        """Write a value.
+
+        The previous value at its path has the layout ``old``, and its JSON begins at ``old_start``.
+        """
         start = self._size
         layout: Layout | None = None
         if isinstance(old, _Small) or (
@@ -106,9 +108,8 @@ class _Writer:
         size = self._size - start
         if size < MIN_SIZE:
             return _Small(size)
-        return layout or _Sequence(
-            b"", [_Block([], None, size)], size
-        )  # the next save tracks a value that has become large
+        # The next save tracks a value that has become large.
+        return layout or _Sequence(b"", [_Block([], None, size)], size)
 
     def _write_record(
         self, fields: dict[str, Any], old: dict[str, tuple[int, Layout]], old_start: int, depth: int
@@ -156,7 +157,10 @@ class _Writer:
         return _Sequence(brackets, blocks, self._size - start)
 
     def _write_blocks(self, members: Sequence[Any], brackets: bytes, blocks: list[_Block]) -> None:
-        """Encode members, and append their blocks. The size of each block determines the number of items in the next."""
+        """Encode members, and append their blocks.
+
+        The size of each block determines the number of items in the next.
+        """
         done, count = 0, FIRST_ITEMS
         while run := list(members[done : done + count * _stride(brackets)]):
             snapshot = Snapshot.take(run)
@@ -166,9 +170,8 @@ class _Writer:
                 if snapshot and snapshot.is_native
                 else _state.to_json(container)
             )
-            if (
-                snapshot and not snapshot.is_current()
-            ):  # another thread has changed the items, so the text may differ
+            if snapshot and not snapshot.is_current():
+                # Another thread has changed the items, so the text may differ.
                 snapshot = None
             if blocks:
                 self._append(b",")
@@ -219,9 +222,10 @@ def _fields_of(value: Any) -> dict[str, Any] | None:
 def _unchanged(
     members: Sequence[Any], known: list[tuple[int, _Block]], stride: int
 ) -> Iterator[tuple[int, int, _Block]]:
-    """Yield the known blocks that occur unchanged in members, in order, each with its index in members and its old offset.
+    """Yield the known blocks that occur unchanged in members, in order.
 
-    Each block is checked at most twice: after its predecessor, and at the first later place where its first member is.
+    Each comes with its index in members and its old offset. Each block is checked at most twice:
+    after its predecessor, and at the first later place where its first member is.
     """
     index = matched = 0
     for offset, block in known:
@@ -269,9 +273,10 @@ def _join(first: _Block, second: _Block) -> _Block | None:
 
 
 def decode(data: bytes, layout: Layout, start: int = 0) -> tuple[Any, Layout]:
-    """Return what ``json.loads`` returns for the value at ``start``, and a layout that refers to the result.
+    """Parse the value at ``start`` as ``json.loads`` does, and return it with its layout.
 
-    The result shares the items of unchanged blocks with the result of the previous call.
+    The layout refers to the returned objects. The result shares the items of unchanged blocks with
+    the result of the previous call.
     """
     if isinstance(layout, _Small):
         return json.loads(data[start : start + layout.size]), layout
@@ -303,7 +308,7 @@ def _decode_block(text: bytes, brackets: bytes) -> _Block:
 
 
 def memory(layout: Layout) -> int:
-    """Return the approximate bytes of memory that a layout uses, without the objects of the state."""
+    """Return the approximate bytes that a layout uses, without the objects of the state."""
     if isinstance(layout, _Record):
         return sum(OVERHEAD + memory(field) for _, field in layout.fields.values())
     if isinstance(layout, _Sequence):

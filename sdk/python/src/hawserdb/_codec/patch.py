@@ -1,20 +1,24 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Patches: the difference between two snapshots as JSON, which can be applied in place to an equal object graph.
+"""Patches: the difference between two snapshots, as JSON.
 
-A patch is a list of edits. Each edit has the ``path`` of one object in the old snapshot, and some of these keys:
+A patch can be applied in place to an equal object graph. A patch is a list of edits. Each edit has
+the ``path`` of one object in the old snapshot, and some of these keys:
 
     attributes, items   [name or key, value] to set, or [name or key] to delete
     order               the keys of a dict whose order has changed
-    sequence            the new items of a list, tuple or deque; [start, end] is a slice of the old items
+    sequence            the new items of a list, tuple or deque; [start, end] is a slice of
+                        the old items
     add, remove         members of a set
 
-A path has a string for each attribute and [key] for each item. A value is a JSON scalar, or an object with one of these keys:
+A path has a string for each attribute and [key] for each item. A value is a JSON scalar, or an
+object with one of these keys:
 
     value    a value that Values has packed
     ref      the path of an object in the old snapshot, which keeps its identity and is not stored
-    new      the class of a new object. The other keys are an edit of an empty object, or of a copy of the object at "base"
+    new      the class of a new object. The other keys are an edit of an empty object, or of a
+             copy of the object at "base"
     same     the "id" of a new object that occurs earlier in the patch
     append   text that follows the first "keep" characters of the old string
 """
@@ -51,22 +55,30 @@ Edit = dict[str, Any]
 
 
 class Unrecordable(Exception):
-    """A change that a patch cannot contain. The message starts with its location, such as ``.cart.items[0]``."""
+    """A change that a patch cannot contain.
+
+    The message starts with its location, such as ``.cart.items[0]``.
+    """
 
 
 def diff(old: Snapshot, new: Snapshot, values: Values) -> list[Edit]:
-    """Return the patch between two snapshots of one root. Raise Unrecordable if a change has no JSON form."""
+    """Return the patch between two snapshots of one root.
+
+    Raise Unrecordable if a change has no JSON form.
+    """
     encoder = _Encoder(old, values)
     return [edit for before, after in old.changed(new) if (edit := encoder.edit(before, after))]
 
 
 def apply(root: Any, patch: list[Edit], reader: Reader, values: Values) -> None:
-    """Change an object graph in place. Raise Invalid if the graph lacks an object or a class that the patch needs."""
+    """Change an object graph in place.
+
+    Raise Invalid if the graph lacks an object or a class that the patch needs.
+    """
     decoder = _Decoder(root, reader, values)
     writes = []
-    for edit in (
-        patch
-    ):  # paths refer to the unchanged graph, so all edits are decoded before the first write
+    # Paths refer to the unchanged graph, so all edits are decoded before the first write.
+    for edit in patch:
         try:
             node = decoder.node_at(edit["path"])
             writes.append((node.value, *decoder.contents(node, edit)))
@@ -81,7 +93,10 @@ def apply(root: Any, patch: list[Edit], reader: Reader, values: Values) -> None:
 
 
 def cumulative_changes(patch: list[Edit]) -> Iterator[tuple[str, str]]:
-    """Yield a fingerprint and the location of each changed number and added list item. Repeating such a change is wrong."""
+    """Yield a fingerprint and the location of each changed number and added list item.
+
+    Repeating such a change is wrong.
+    """
     for edit in patch:
         entries = [
             *edit.get("attributes", ()),
@@ -111,9 +126,8 @@ def location_of(path: Iterable[Any]) -> str:
 class _Encoder:
     def __init__(self, old: Snapshot, values: Values) -> None:
         self._old, self._values = old, values
-        self._created: dict[
-            int, tuple[int, Any]
-        ] = {}  # ids of new objects; the reference keeps the address in use
+        # Ids of new objects; the reference keeps the address in use.
+        self._created: dict[int, tuple[int, Any]] = {}
 
     def edit(self, old: Node, new: Node) -> Edit | None:
         where = location_of(
@@ -177,7 +191,8 @@ class _Encoder:
                 else:
                     yield [self._key(key, where), self._encode(value, location, previous)]
             except Unrecordable:
-                # An object that creates a private client on first use creates it again after a replay.
+                # An object that creates a private client on first use creates it again after a
+                # replay.
                 is_hidden = (
                     is_private(type(old.value), key)
                     if is_attribute
@@ -217,7 +232,10 @@ class _Encoder:
         return self._encode(key, where) if id(key) in self._old.nodes else self._pack(key, where)
 
     def _encode(self, value: Any, where: str, replaced: Any = MISSING) -> Any:
-        """Return the JSON of a value. The parts that it shares with the value that it has replaced are not stored."""
+        """Return the JSON of a value.
+
+        The parts that it shares with the value that it has replaced are not stored.
+        """
         if id(value) in self._old.nodes and value.__class__ is not tuple:
             return {"ref": self._path(value)}
         if id(value) in self._created:
@@ -235,9 +253,8 @@ class _Encoder:
             if value in self._old:
                 return {"ref": self._path(value)}
             self._created = dict(list(self._created.items())[:count])
-            if node and hasattr(
-                value, "model_dump_json"
-            ):  # a pydantic model can serialize fields such as URLs
+            if node and hasattr(value, "model_dump_json"):
+                # A pydantic model can serialize fields such as URLs.
                 with contextlib.suppress(Unrecordable):
                     packed = self._pack(value, where)
                     if self._values.unpack("value", packed) == value:
@@ -287,7 +304,7 @@ class _Decoder:
         return self._node(self._resolve(path))
 
     def contents(self, node: Node, edit: Edit) -> tuple[dict[str, Any], Any]:
-        """Return the attributes that an edit sets or deletes, and all items of the object if the edit changes any."""
+        """Return the attributes that an edit sets or deletes, and all items if it changes any."""
         attributes = self._entries(node.attributes, edit.get("attributes", ()))
         old: Any = node.items
         if "sequence" in edit:
@@ -388,7 +405,7 @@ def _class_named(name: str, base: Node | None) -> Any:
 
 
 def _defaults(cls: Any, attributes: dict[str, Any]) -> dict[str, Any]:
-    """Return the defaults of the fields that were added to a class after its instance was recorded."""
+    """Return the defaults of the fields that a class gained after an instance was recorded."""
     if dataclasses.is_dataclass(cls):
         fields: list[Any] = [
             field for field in dataclasses.fields(cls) if field.name not in attributes

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Encodes the results of effects: as plain JSON where possible, and otherwise with a list of their types."""
+"""Encodes the results of effects: as plain JSON if possible, or else with their types."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ PACKED_KEYS = {PACKED, PACKED + "_types"}
 
 
 def encode(result: Any) -> bytes | None:
-    """Encode a result as JSON, or return None. This function never raises, because the call has already happened."""
+    """Encode a result as JSON, or return None.
+
+    This function never raises, because the call has already happened.
+    """
     with contextlib.suppress(Exception):
         data, kind = _state.encode(result)
         if kind == _state.JSON and not _is_packed(json.loads(data)):
@@ -38,7 +41,7 @@ def _pack(result: Any, *, exact: bool) -> bytes | None:
 
 
 def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
-    """Return what encode returns, unless ``as_`` would restore another value from it: then also record the types.
+    """Return what encode returns, with the types if ``as_`` would restore another value.
 
     That is the case for an instance of a subclass, or a field with the type Any that holds a date.
     """
@@ -57,15 +60,20 @@ def encode_as(result: Any, as_: Any, max_size: int) -> bytes | None:
 
 
 def decode(data: bytes, *, strict: bool = True) -> Any:
-    """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
-    value: Any = (
-        _state.decode(data, _state.JSON) if data else None
-    )  # `hawser effect resolve --done` needs no result
+    """Return a recorded result.
+
+    Unless ``strict`` is set, a value whose class is missing stays JSON.
+    """
+    # `hawser effect resolve --done` needs no result.
+    value: Any = _state.decode(data, _state.JSON) if data else None
     return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
 
 
 def read(data: bytes, *, strict: bool = True) -> Any:
-    """Return what decode returns. An operator or a Go program may record a result that is not JSON: return it as text or bytes."""
+    """Return what decode returns.
+
+    An operator or a Go program may record a result that is not JSON: return it as text or bytes.
+    """
     try:
         json.loads(data or "null")
     except ValueError:

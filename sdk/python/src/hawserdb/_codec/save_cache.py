@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Remembers the last save of a handle, so that the next save encodes, hashes and sends only the changes."""
+"""Remembers a handle's last save, so that the next encodes, hashes and sends only changes."""
 
 from __future__ import annotations
 
@@ -79,7 +79,10 @@ class SaveCache:
         return data, _state.JSON
 
     def decode(self, data: bytes) -> Any:
-        """Decode a JSON state. If it is the last result of :meth:`encode`, reuse the unchanged items of the last result."""
+        """Decode a JSON state.
+
+        If it is the last result of :meth:`encode`, reuse the unchanged items of the last result.
+        """
         last = self._encoded
         if last is None or last.data is not data or not data:
             return _state.decode(data, _state.JSON)
@@ -89,7 +92,10 @@ class SaveCache:
         return state
 
     def sha256(self, data: bytes) -> bytes:
-        """Return the SHA-256 of a state. The hash resumes where the previous state began to differ from its predecessor."""
+        """Return the SHA-256 of a state.
+
+        The hash resumes where the previous state began to differ from its predecessor.
+        """
         last, view = self._hashed, memoryview(data)
         if not MIN_RESUMED <= len(data) <= MAX_STATE or not self.base[1]:
             return hashlib.sha256(data).digest()
@@ -108,8 +114,9 @@ class SaveCache:
     ) -> bytes | None:
         """Return a delta from version ``head`` to a state, or None.
 
-        Unless ``may_search`` is set, the result is None if :meth:`encode` has copied nothing from that version. ``hints`` are
-        pairs of offsets at which the two states probably begin to be equal.
+        Unless ``may_search`` is set, the result is None if :meth:`encode` has copied nothing from
+        that version. ``hints`` are pairs of offsets at which the two states probably begin to be
+        equal.
         """
         (number, base), last = self.base, self._encoded
         copies = (
@@ -124,7 +131,7 @@ class SaveCache:
         )
 
     def keep(self, number: int, data: bytes, *, may_search: bool) -> None:
-        """Record the version on which the next save builds, and its state if :meth:`delta` can use it."""
+        """Record the base version of the next save, and its state if :meth:`delta` can use it."""
         last, hashed = self._encoded, self._hashed
         if not (last or hashed or self.base[1] or (may_search and data)):  # the cache stays empty
             self.base = (number, b"")

@@ -28,7 +28,10 @@ class StateSchema:
         return _state.decode(data, self.content_type, self.kind)
 
     def verify(self, state: Any) -> None:
-        """Raise Invalid if the program's check rejects a decoded state. The check may change the state."""
+        """Raise Invalid if the program's check rejects a decoded state.
+
+        The check may change the state.
+        """
         try:
             is_refused = (
                 self.check is not None and (result := self.check(state)) is not None and not result

@@ -1,9 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Snapshots of an object graph. A snapshot holds a shallow copy of each container and data object in the graph.
+"""Snapshots of an object graph.
 
-Clients, locks and connections are opaque: a snapshot holds a reference to them and ignores their contents.
+A snapshot holds a shallow copy of each container and data object in the graph. Clients, locks and
+connections are opaque: a snapshot holds a reference to them and ignores their contents.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class Node:
     checksum: bytes | None = None  # for a buffer, such as an array
 
     def children(self) -> Iterator[tuple[str, Any, Any]]:
-        """Yield each part that a path can address: "attribute" or "item", the name or key, and the value."""
+        """Yield each addressable part: "attribute" or "item", the name or key, and the value."""
         for name, child in self.attributes.items():
             yield "attribute", name, child
         if self.items and not isinstance(self.value, (set, frozenset)):
@@ -69,14 +70,20 @@ class Node:
 
 
 class Reader:
-    """Reads the nodes of one graph. Classes in ``packages`` belong to the application, even if they are installed."""
+    """Reads the nodes of one graph.
+
+    Classes in ``packages`` belong to the application, even if they are installed.
+    """
 
     def __init__(self, packages: Collection[str]) -> None:
         self._packages = set(packages) - {"hawserdb", *sys.stdlib_module_names}
         self._classes: dict[type, tuple[Visibility, dict[str, Any]]] = {}
 
     def read(self, value: Any, *, private: bool = False) -> Node | None:
-        """Return the contents of a value, or None for a scalar or an opaque object. ``private`` includes all attributes."""
+        """Return the contents of a value, or None for a scalar or an opaque object.
+
+        ``private`` includes all attributes.
+        """
         cls = type(value)
         if cls in SCALARS:
             return None
@@ -102,7 +109,10 @@ class Reader:
         return Node(value, attributes, _items(value))
 
     def is_client(self, node: Node) -> bool:
-        """Report whether an object is the application's own client: it can be closed, and it holds an opaque resource."""
+        """Report whether an object is the application's own client.
+
+        Such an object can be closed, and holds an opaque resource.
+        """
         cls = type(node.value)
         if _is_declared_data(cls) or not _is_resource(cls):
             return False
@@ -191,7 +201,10 @@ class Snapshot:
         return id(value) in self._parents
 
     def lineage(self, value: Any) -> list[tuple[Any, str, Any]]:
-        """Return the shortest path from the root to a value: each parent, the kind of its part, and the name or key."""
+        """Return the shortest path from the root to a value.
+
+        Each entry has a parent, the kind of its part, and the name or key.
+        """
         path = []
         parent = self._parents[id(value)]
         while parent:
@@ -200,7 +213,7 @@ class Snapshot:
         return path[::-1]
 
     def changed(self, later: Snapshot) -> Iterator[tuple[Node, Node]]:
-        """Yield the old and new contents of each object that has changed, even if the root no longer reaches it."""
+        """Yield the old and new contents of each changed object, even an unreachable one."""
         clients = self.clients | later.clients
         for identity, old in self.nodes.items():
             new = later.nodes.get(identity) or self.reader.read(old.value)
@@ -215,7 +228,10 @@ class Snapshot:
                 yield old, new
 
     def _is_internal(self, old: Node, new: Node, clients: set[int]) -> bool:
-        """Report whether an object is part of a client, or is a private container of connections, such as a pool."""
+        """Report whether an object is part of a client, or a private container of connections.
+
+        A pool is such a container.
+        """
         lineage = self.lineage(old.value)
         if any(id(parent) in clients for parent, _, _ in lineage):
             return True
@@ -258,7 +274,10 @@ def is_private(cls: type, name: str) -> bool:
 
 
 def set_attribute(target: Any, name: str, value: Any) -> None:
-    """Set an attribute, or delete it if the value is MISSING. Validators and property setters do not run."""
+    """Set an attribute, or delete it if the value is MISSING.
+
+    Validators and property setters do not run.
+    """
     slot = getattr(type(target), name, None)
     if isinstance(slot, types.MemberDescriptorType):
         if value is not MISSING:
@@ -332,7 +351,7 @@ def _is_resource(cls: type) -> bool:
 
 
 def _checksum(value: Any) -> bytes | None:
-    """Return the checksum of a mutable value whose contents are no objects, or None for any other value."""
+    """Return the checksum of a mutable value that contains no objects, or else None."""
     cls = type(value)
     if cls in (bytearray, array.array):
         data = bytes(value)

@@ -40,7 +40,10 @@ ENCODING_ERRORS = (_Unencodable, RecursionError, ValueError)
 
 
 def encode(state: Any, what: str = "state") -> tuple[bytes, str]:
-    """Return a state's bytes and content type. Raise Invalid, which calls the value ``what``, if it would not round-trip."""
+    """Return a state's bytes and content type.
+
+    Raise Invalid, which calls the value ``what``, if it would not round-trip.
+    """
     if isinstance(state, BINARY):
         return bytes(state), BYTES
     try:
@@ -84,7 +87,7 @@ _NOT_RECORDS = (
 
 
 def _plain(value: Any) -> Any:
-    """Convert a value to dicts, lists, strings and numbers that keep their meaning after loading."""
+    """Convert a value to dicts, lists, strings and numbers that load with the same meaning."""
     kind = type(value)
     if (kind is str and value.isascii()) or kind is int or kind is bool or value is None:
         return value

@@ -77,7 +77,10 @@ class _MissingKey(Invalid, KeyError):
 
 
 class Unrecorded:
-    """Replaces an attribute or a default factory that could not be recorded. Using it raises Invalid."""
+    """Replaces an attribute or a default factory that could not be recorded.
+
+    Using it raises Invalid.
+    """
 
     def __init__(self, description: str) -> None:
         self._message = f"{description} was not recorded; {ADVICE}"
@@ -167,12 +170,18 @@ def _per_class(function: Callable[[type], T]) -> Callable[[type], T]:
 
 
 def _not_restored(name: str) -> str:
-    return f"class {name} cannot be restored in this process; import it at the top of the workflow's module, or {ADVICE}"
+    return (
+        f"class {name} cannot be restored in this process; "
+        f"import it at the top of the workflow's module, or {ADVICE}"
+    )
 
 
 @_per_class
 def base_of(cls: type) -> type | None:
-    """Return the supported type that a class extends. Enums, named tuples and numpy's types have formats of their own."""
+    """Return the supported type that a class extends.
+
+    Enums, named tuples and numpy's types have formats of their own.
+    """
     if (
         issubclass(cls, enum.Enum)
         or cls.__module__ == "numpy"
@@ -183,7 +192,10 @@ def base_of(cls: type) -> type | None:
 
 
 def items_of(value: Any) -> list[Any]:
-    """Return the values of a mapping or the items of a sequence. The recorded state refers to them by index."""
+    """Return the values of a mapping or the items of a sequence.
+
+    The recorded state refers to them by index.
+    """
     if isinstance(value, Mapping):
         return list(dict(value.items()).values())
     return list(value) if isinstance(value, (list, tuple, collections.deque)) else []
@@ -238,9 +250,8 @@ def construction_of(value: Any) -> dict[str, Any]:
     if _is_native(cls):
         return {"args": _constructor_args(value)}
     construction: dict[str, Any] = {"shares_dict": True} if _instance_dict(value) is value else {}
-    if issubclass(
-        base, dict
-    ):  # a dict with several values per key stores other items than it yields
+    if issubclass(base, dict):
+        # A dict with several values per key stores other items than it yields.
         stored = dict(base.items(value))
         if list(stored) != list(dict(value.items())) or not _are_same(
             list(stored.values()), items_of(value)
@@ -252,7 +263,10 @@ def construction_of(value: Any) -> dict[str, Any]:
 
 
 def is_value_class(factory: Any) -> bool:
-    """Report whether a default factory may be recorded by name. The store must not be able to name arbitrary code."""
+    """Report whether a default factory may be recorded by name.
+
+    The store must not be able to name arbitrary code.
+    """
     if not isinstance(factory, type):
         return False
     is_record = dataclasses.is_dataclass(factory) or hasattr(factory, "model_construct")
@@ -262,10 +276,13 @@ def is_value_class(factory: Any) -> bool:
 def rebuild(
     cls: Any, plain: Any, construction: Mapping[str, Any], attributes: Mapping[str, Any]
 ) -> Any:
-    """Return an instance of cls with the content of plain. Only a class that is implemented in C gets a constructor call.
+    """Return an instance of cls with the content of plain.
+
+    Only a class that is implemented in C gets a constructor call.
 
     Raises:
-        Invalid: The instance has different content, for example because an attribute was not recorded.
+        Invalid: The instance has different content, for example because an attribute was not
+            recorded.
     """
     base: Any = base_of(cls)
     value = (
@@ -337,15 +354,14 @@ def _allocate(cls: Any, base: Any, content: Any) -> Any:
         base.__init__(value, *args)
         return value
     value = base.__new__(cls, content)
-    if (
-        issubclass(base, pathlib.PurePath) and base.__init__ is not object.__init__
-    ):  # since Python 3.12
+    if issubclass(base, pathlib.PurePath) and base.__init__ is not object.__init__:
+        # Paths have an __init__ since Python 3.12.
         base.__init__(value, content)
     return value
 
 
 def _constructor_args(value: Any) -> list[Any]:
-    """Return arguments with which the class of a value, which is implemented in C, constructs an equal value."""
+    """Return the arguments from which a value's class, written in C, builds an equal value."""
     cls = type(value)
     with contextlib.suppress(Exception):
         function, args, *rest = value.__reduce__()

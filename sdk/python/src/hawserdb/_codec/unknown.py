@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps the stored fields that a state's class lacks, because another build of the program may need them.
+"""Keeps the stored fields that a state's class lacks, because another build may need them.
 
-A field is unknown if decoding and encoding the state drops it. The field belongs to its object, and a save adds it to
-that object's successor: the same instance, or else an equal copy. docs/reference/run.md has the rules.
+A field is unknown if decoding and encoding the state drops it. The field belongs to its object, and
+a save adds it to that object's successor: the same instance, or else an equal copy.
+docs/reference/run.md has the rules.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ class _Object:
 
 
 class UnknownFields:
-    """The unknown fields of one decoded state of the class ``kind``. It is true if there are any."""
+    """The unknown fields of one decoded state of the class ``kind``.
+
+    It is true if there are any.
+    """
 
     def __init__(self, kind: Any) -> None:
         self._kind = kind
@@ -52,7 +56,10 @@ class UnknownFields:
         return bool(self._objects)
 
     def find(self, stored: bytes, state: Any) -> None:
-        """Record the fields of ``stored`` that ``state`` lacks. Call it before the program changes the state."""
+        """Record the fields of ``stored`` that ``state`` lacks.
+
+        Call it before the program changes the state.
+        """
         self._objects = []
         if self._kind is None:
             return
@@ -70,7 +77,10 @@ class UnknownFields:
             self._objects = objects
 
     def add(self, data: bytes, state: Any) -> bytes:
-        """Return ``data``, the JSON of ``state``, with the unknown fields. Raise HawserError if their place is ambiguous."""
+        """Return ``data``, the JSON of ``state``, with the unknown fields.
+
+        Raise HawserError if their place is ambiguous.
+        """
         if not self._objects:
             return data
         root = json.loads(data)
@@ -93,7 +103,8 @@ class UnknownFields:
                 del target[name]
             return merged
 
-        # A validator may read a field under a former name. That field is not unknown, and would override the step's value.
+        # A validator may read a field under a former name. That field is not unknown, and would
+        # override the step's value.
         merged, expected = with_fields(fields), self._decoded(data)
         if expected is None and self._decoded(merged) not in (None, data):
             raise _ambiguous(
@@ -105,9 +116,8 @@ class UnknownFields:
         ignored = [
             group for group in fields if self._decoded(with_fields([group])) in (expected, None)
         ]
-        if (
-            self._decoded(data) != expected
-        ):  # the class adds a time or a random value, so the comparisons show nothing
+        if self._decoded(data) != expected:
+            # The class adds a time or a random value, so the comparisons show nothing.
             return merged
         if self._decoded(merged := with_fields(ignored)) != expected:
             raise _ambiguous(*ignored[0], "the changed state does not decode with it")
@@ -124,14 +134,18 @@ class UnknownFields:
 def _ambiguous(path: Path, name: str, reason: str) -> HawserError:
     field = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in (*path, name))
     return HawserError(
-        f"cannot keep the field state{field}, which this build does not know: {reason}; nothing was saved; "
+        f"cannot keep the field state{field}, which this build does not know: {reason}; "
+        "nothing was saved; "
         "run a build that knows the field, or remove the field with a migration",
         code="schema",
     )
 
 
 def _members(instance: Any, value: Any) -> dict[Any, Any]:
-    """Return the parts of a Python object by their keys or indexes in ``value``, its JSON. A part may be missing."""
+    """Return the parts of a Python object by their keys or indexes in ``value``, its JSON.
+
+    A part may be missing.
+    """
     if getattr(type(instance), "__pydantic_root_model__", False):
         return _members(instance.root, value)
     if isinstance(value, list):
@@ -149,9 +163,8 @@ def _members(instance: Any, value: Any) -> dict[Any, Any]:
             field.name: getattr(instance, field.name, None)
             for field in dataclasses.fields(instance)
         }
-    members: dict[str, Any] = getattr(
-        instance, "__dict__", {}
-    )  # a computed field of a model creates a new object
+    # A computed field of a model creates a new object.
+    members: dict[str, Any] = getattr(instance, "__dict__", {})
     if getattr(type(instance), "model_config", {}).get("serialize_by_alias"):
         return {
             field.serialization_alias or name: members.get(name)
@@ -161,7 +174,10 @@ def _members(instance: Any, value: Any) -> dict[Any, Any]:
 
 
 def _objects(value: Any, instance: Any, path: Path) -> list[_Object]:
-    """Return the objects in the JSON value of an instance. Each object precedes the objects in it."""
+    """Return the objects in the JSON value of an instance.
+
+    Each object precedes the objects in it.
+    """
     found = [_Object(path, value, instance, json.dumps(value))] if isinstance(value, dict) else []
     members = _members(instance, value)
     for key, item in (
@@ -186,15 +202,13 @@ def _compare(
     if stored == known:
         return
     if isinstance(stored, dict) and isinstance(known, dict):
-        is_in_model = is_in_model or hasattr(
-            instance, "model_dump"
-        )  # in a model, a dict may be a TypedDict
+        # In a model, a dict may be a TypedDict.
+        is_in_model = is_in_model or hasattr(instance, "model_dump")
         unknown = {name: value for name, value in stored.items() if name not in known}
         if unknown and (is_in_model or not isinstance(instance, dict)):
             yield path, unknown
-        fields = getattr(
-            type(instance), "model_fields", {}
-        )  # another writer may have stored a field under its alias
+        # Another writer may have stored a field under its alias.
+        fields = getattr(type(instance), "model_fields", {})
         by_name = stored | {
             name: stored[field.alias] for name, field in fields.items() if field.alias in unknown
         }
@@ -207,7 +221,7 @@ def _compare(
 
 
 def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
-    """Return the stored item for each decoded item, because a validator may sort or filter a list."""
+    """Return the stored item for each decoded item; a validator may sort or filter a list."""
 
     def agree(before: Any, after: dict[str, Any]) -> bool:
         return isinstance(before, dict) and all(
@@ -242,10 +256,12 @@ def _sources(stored: list[Any], known: list[Any], path: Path) -> list[Any]:
 
 
 def _match(olds: list[_Object], news: list[_Object]) -> dict[_Object, _Object]:
-    """Return the predecessor of each new object that has one. Raise HawserError if an unknown field might be misplaced."""
-    counts = collections.Counter(
-        id(old.instance) for old in olds
-    )  # an instance that the state has twice identifies no place
+    """Return the predecessor of each new object that has one.
+
+    Raise HawserError if an unknown field might be misplaced.
+    """
+    # An instance that occurs twice in the state identifies no position.
+    counts = collections.Counter(id(old.instance) for old in olds)
     by_id = {
         id(old.instance): old
         for old in olds
@@ -300,7 +316,10 @@ def _groups(
     key: Callable[[_Object], object],
     is_free: Callable[[_Object], bool],
 ) -> Iterator[tuple[list[_Object], list[_Object]]]:
-    """Yield the old and the new objects that are still free, for each key that has both. Outer objects come first."""
+    """Yield the old and the new objects that are still free, for each key that has both.
+
+    Outer objects come first.
+    """
     groups = collections.defaultdict[object, tuple[list[_Object], list[_Object]]](lambda: ([], []))
     for side, objects in enumerate((olds, news)):
         for each in sorted(filter(is_free, objects), key=lambda each: -len(each.text)):

@@ -7,7 +7,8 @@
 Each entry of the list has a path, a kind, and details. Inner values come before outer ones.
 Classes are looked up among those that the process has, and their constructors are not called.
 
-Release 0.2.0 reads the results of newer runs. It ignores unknown kinds, and additional details of classes.
+Release 0.2.0 reads the results of newer runs. It ignores unknown kinds, and additional details of
+classes.
 """
 
 from __future__ import annotations
@@ -98,8 +99,9 @@ class Values:
     Args:
         as_json: A value that has a JSON form is restored in that form, as in runs of release 0.1.0.
         edit: May replace each part of a value before it is written. It also gets the part's name.
-        keep_subclasses: Also record the classes of subclass instances and mappings, and the field names of
-            named tuples. Without it, ``pack`` and ``digest`` return exactly what release 0.2.0 returns.
+        keep_subclasses: Also record the classes of subclass instances and mappings, and the field
+            names of named tuples. Without it, ``pack`` and ``digest`` return exactly what release
+            0.2.0 returns.
     """
 
     def __init__(
@@ -113,9 +115,10 @@ class Values:
         self._classes = _Classes()
 
     def pack(self, name: str, value: Any, what: str, *, exact: bool = False) -> dict[str, Any]:
-        """Return the dict entries that store a value under ``name``. With ``exact``, all tuples are restored as tuples.
+        """Return the dict entries that store a value under ``name``.
 
-        Raise Invalid if the value would not round-trip. The error calls the value ``what``.
+        With ``exact``, all tuples are restored as tuples. Raise Invalid if the value would not
+        round-trip. The error calls the value ``what``.
         """
         if self._as_json:
             with contextlib.suppress(Invalid):
@@ -131,15 +134,19 @@ class Values:
         return packed
 
     def unpack(self, name: str, packed: Mapping[str, Any], *, strict: bool = True) -> Any:
-        """Return a new copy of a packed value. A part that cannot be restored raises Invalid, or stays JSON if not ``strict``."""
+        """Return a new copy of a packed value.
+
+        A part that cannot be restored raises Invalid, or stays JSON if not ``strict``.
+        """
         if type(packed[name]) in SCALARS and f"{name}_types" not in packed:
             return packed[name]
         return _Reader(self._classes, strict=strict).unpack(name, packed)
 
     def check_restorable(self, name: str, packed: Mapping[str, Any]) -> None:
-        """Raise Invalid if this process lacks a class of a packed value, or if a class lacks a recorded field.
+        """Raise Invalid if this process lacks a class or a recorded field of a packed value.
 
-        A missing subclass of a supported type is no error, because the value still works as its base type.
+        A missing subclass of a supported type is no error, because the value still works as its
+        base type.
         """
         _Reader(self._classes, strict=True, checks_fields=True).unpack(name, packed)
 
@@ -148,7 +155,11 @@ class Values:
         return digest_of(encoded + suffix for _, encoded, suffix in map(self._encode, args))
 
     def fingerprint(self, args: Sequence[Any]) -> str:
-        """Return the digest of arguments, and after spaces the digests that code without their newest fields would compute."""
+        """Return the digest of arguments.
+
+        After spaces follow the digests that code without the arguments' newest fields would
+        compute.
+        """
         encodings = [self._encode(arg) for arg in args]
         digests = [digest_of(encoded + suffix for _, encoded, suffix in encodings)]
         has_containers = any(isinstance(data, (dict, list)) for data, _, _ in encodings)
@@ -161,7 +172,7 @@ class Values:
         return " ".join(digests)
 
     def matches(self, args: Sequence[Any], digest: str) -> bool:
-        """Report whether arguments had a recorded digest before their classes gained fields with defaults.
+        """Report whether arguments had a digest before their classes gained fields with defaults.
 
         The search is bounded. If it gives up, the arguments count as changed.
         """
@@ -190,7 +201,10 @@ class Values:
         )
 
     def _encode(self, arg: Any) -> tuple[Any, bytes, bytes]:
-        """Return an argument's JSON data, its bytes in a digest, and the bytes for the state of its subclass instances."""
+        """Return an argument's JSON data, and two byte strings for its digest.
+
+        The second holds the state of the argument's subclass instances.
+        """
         if (
             type(arg) in SCALARS
             and self._edit is _unedited
@@ -212,7 +226,10 @@ class Values:
 
 
 def _public_state(state: Mapping[str, Any]) -> str:
-    """Return the part of a subclass instance's state that distinguishes arguments. Private attributes are often caches."""
+    """Return the part of a subclass instance's state that distinguishes arguments.
+
+    Private attributes are often caches.
+    """
     public = {
         name: packed[""]
         for name, packed in state.get("attributes", {}).items()
@@ -237,7 +254,10 @@ class _Classes:
         return name
 
     def find(self, name: str, fits: Callable[[Any], bool]) -> Any:
-        """Return the class with a name. If the class has moved, return the only class of the same name that fits."""
+        """Return the class with a name.
+
+        If the class has moved, return the only class of the same name that fits.
+        """
         if name not in self.known:
             self.known[name] = find_class(name)
         if (known := self.known[name]) is not None:
@@ -248,11 +268,13 @@ class _Classes:
         if len(candidates) > 1:
             names, module = " or ".join(sorted(map(name_of, candidates))), name.partition(":")[0]
             raise Invalid(
-                f"class {name} may have moved to {names}; import the correct class in module {module}, and load that module"
+                f"class {name} may have moved to {names}; "
+                f"import the correct class in module {module}, and load that module"
             )
         if not candidates:
             raise Invalid(
-                f"class {name} not found in this process; import it at the top of the workflow's module"
+                f"class {name} not found in this process; "
+                "import it at the top of the workflow's module"
             )
         return candidates[0]
 
@@ -265,14 +287,12 @@ class _Writer:
     edit: Callable[[str, Any], Any]
     keep_subclasses: bool
     types: list[Any] = dataclasses.field(default_factory=list)
-    ancestors: set[int] = dataclasses.field(
-        default_factory=set
-    )  # ids of the values that are being written
+    # Ids of the values that are being written.
+    ancestors: set[int] = dataclasses.field(default_factory=set)
     # These are set while the state of a subclass instance is written.
     depth: int = 0
-    items: dict[int, int] = dataclasses.field(
-        default_factory=dict
-    )  # the index of each of the instance's items, by id
+    # The index of each of the instance's items, by id.
+    items: dict[int, int] = dataclasses.field(default_factory=dict)
     keys: frozenset[str] = frozenset()  # the instance's keys in lower case
 
     def pack(self, name: str, value: Any, *, exact: bool = True) -> dict[str, Any]:
@@ -281,7 +301,10 @@ class _Writer:
         return {name: data, f"{name}_types": self.types} if self.types else {name: data}
 
     def write(self, value: Any, path: Path, exact: bool) -> Any:
-        """Return the JSON of a value, and add its types. A tuple becomes a list, unless it is part of an ``exact`` value."""
+        """Return the JSON of a value, and add its types.
+
+        A tuple becomes a list, unless it is part of an ``exact`` value.
+        """
         if (
             type(value) in SCALARS
             and self.edit is _unedited
@@ -351,7 +374,8 @@ class _Writer:
                 self.classes.name(factory) if _subclasses.is_value_class(factory) else ""
             )
         if base is None or (base is Mapping and self.edit is not _unedited):
-            return state  # the attributes of a mapping repeat its items in a form that edit does not know
+            # The attributes of a mapping repeat its items in a form that edit does not know.
+            return state
         live_items = _subclasses.items_of(value)  # the reference keeps their ids valid
         items = {id(item): i for i, item in enumerate(live_items) if not _is_small(item)}
         keys = (
@@ -432,7 +456,10 @@ class _Writer:
         raise Invalid(f"{_place(path)}: {type(value).__name__} cannot be kept")
 
     def _split_model(self, model: Any) -> tuple[list[Any], Any]:
-        """Split a pydantic model into its fields. If a field, such as a URL, cannot be stored, use the model's own JSON."""
+        """Split a pydantic model into its fields.
+
+        If a field, such as a URL, cannot be stored, use the model's own JSON.
+        """
         fields = dict(
             model.__pydantic_extra__ or {},
             **{name: getattr(model, name) for name in type(model).model_fields},
@@ -519,7 +546,10 @@ class _Reader:
         )
 
     def _read_subclass(self, plain: Any, name: str, state: Mapping[str, Any]) -> Any:
-        """Return an instance of a subclass, or a stand-in. A program that only uses the base type must not fail."""
+        """Return an instance of a subclass, or a stand-in.
+
+        A program that only uses the base type must not fail.
+        """
         inner = _Reader(self.classes, strict=True, items=_subclasses.items_of(plain))
         attributes = {}
         for attribute, packed in state.get("attributes", {}).items():
@@ -544,7 +574,10 @@ class _Reader:
         return _subclasses.stand_in(name, plain, traits, attributes)
 
     def _factory(self, name: str | None) -> Any:
-        """Return the default factory of a defaultdict. The name is empty if the factory was not a class of values."""
+        """Return the default factory of a defaultdict.
+
+        The name is empty if the factory was not a class of values.
+        """
         if name is None:
             return None
         with contextlib.suppress(Invalid):
@@ -581,9 +614,8 @@ def _instance(
         _check_fields(cls, [], unknown_fields(cls, data) if checks_fields else [])
         values = with_defaults(cls, data)
         model = cls.model_construct(_fields_set=set(names or ()), **values)
-        vars(model).update(
-            {name: values[name] for name in cls.model_fields if name in values}
-        )  # an alias may name another field
+        # An alias may name another field.
+        vars(model).update({name: values[name] for name in cls.model_fields if name in values})
         return model
     if kind == "model json" and hasattr(cls, "model_construct"):
         model = cls.model_validate_json(json.dumps(data))
@@ -598,7 +630,10 @@ def _instance(
 
 
 def _named_tuple(cls: Any, data: list[Any], names: list[str] | None, *, checks_fields: bool) -> Any:
-    """Return a named tuple. Items are matched by position if their names were not recorded, or if a field was renamed."""
+    """Return a named tuple.
+
+    Items are matched by position if their names were not recorded, or if a field was renamed.
+    """
     fields = list(fields_of(cls))
     unknown = (
         unknown_fields(cls, names)

@@ -42,14 +42,20 @@ TTL = 3.0
 MIN_TTL, MAX_TTL = 0.5, 3600.0  # the limits of the nodes
 LEAST_TTL, MOST_TTL = MIN_TTL, MAX_TTL  # deprecated aliases
 LONG_POLL = 20.0
-KEEPER_LINGER = 1.0  # max seconds for which the renewal thread outlives a worker's last claim, so that its next claim can reuse it
+# Max seconds for which the renewal thread outlives a worker's last claim, so that its next claim
+# can reuse it.
+KEEPER_LINGER = 1.0
 LOG_WAIT_AFTER = 5.0  # seconds after which a wait without a timeout logs the current holders
 MAX_LATE_GRANTS = 3  # expired grants after which a wait that is past its timeout fails
-QUEUE_TIMEOUT = 60.0  # seconds that a blocked process stays in a queue; a hung process must not keep what it is granted
+# Seconds that a blocked process stays in a queue; a hung process must not keep what it is granted.
+QUEUE_TIMEOUT = 60.0
 
 
 def checked_ttl(ttl: float) -> float:
-    """Return ``ttl``, or raise Invalid. A node treats 0 as its default, but this process would never consider itself the owner."""
+    """Return ``ttl``, or raise Invalid.
+
+    A node treats 0 as its default, but this process would never consider itself the owner.
+    """
     if not MIN_TTL <= ttl <= MAX_TTL:
         raise Invalid(f"ttl must be between {MIN_TTL:g} and {MAX_TTL:g} seconds, not {ttl!r}")
     return ttl
@@ -62,7 +68,10 @@ class Holder(Connection, Protocol):
 
 
 class Hold:
-    """This process's ownership of an agent or a lock. It lasts until its block ends or the ownership is lost."""
+    """This process's ownership of an agent or a lock.
+
+    It lasts until its block ends or the ownership is lost.
+    """
 
     def __init__(self, db: Holder, kind: str, name: str, ttl: float, query: dict[str, Any]) -> None:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
@@ -71,18 +80,19 @@ class Hold:
         self._instance = ""  # overrides the process's instance name for this lease
         self.lease = self._ended_lease = ""
         self.fence = ""
-        """The fencing token, which proves ownership to other systems. A later owner has a higher token."""
+        """The fencing token, which proves ownership to other systems.
+
+        A later owner has a higher token.
+        """
         self._grant: Any = None
         self._seen: str | None = None
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
-        self._on_end: list[
-            Callable[[], None]
-        ] = []  # wake the waiters when the ownership is lost or released
+        # Callbacks that wake the waiters when the ownership is lost or released.
+        self._on_end: list[Callable[[], None]] = []
         self._is_adopted = False  # whether a worker got the claim from a queue
-        self._log_loss: Callable[[str], None] | None = (
-            None  # gets the reason when a granted ownership is lost
-        )
+        # Called with the reason when a granted ownership is lost.
+        self._log_loss: Callable[[str], None] | None = None
         self.waits_for = ""
         """What the owner is waiting for, as shown in health reports."""
         self._report: Callable[[], dict[str, Any]] | None = None
@@ -92,9 +102,8 @@ class Hold:
         self._confirmed = -math.inf  # when this process sent its last confirmed renewal
         self._slot: Slot | None = None  # the memory shared with the renewer
         self._last_sent: dict[str, Any] = {}  # the last message sent to the renewer
-        self._sharing = (
-            threading.RLock()
-        )  # guards writes to the slot, which another lease reuses later
+        # Guards writes to the slot, which another lease reuses later.
+        self._sharing = threading.RLock()
         self._reason = ""
         self._released = False
 
@@ -102,7 +111,8 @@ class Hold:
         """Check that this process is still the owner.
 
         Raises:
-            OwnershipLost: The ownership may have ended, or belongs to the process from which this one was forked.
+            OwnershipLost: The ownership may have ended, or belongs to the process from which this
+                one was forked.
         """
         if self._pid != os.getpid():
             raise OwnershipLost(f"{self.name!r} is owned by the parent of this forked process")
@@ -192,7 +202,9 @@ class Hold:
         return report
 
     def progress(self, limit: float | None) -> None:
-        """Limit how long the ownership is renewed. The limit also applies while the interpreter is blocked.
+        """Limit how long the ownership is renewed.
+
+        The limit also applies while the interpreter is blocked.
 
         Args:
             limit: The seconds from now, or None to renew for as long as this process lives.
@@ -209,9 +221,8 @@ class Hold:
     @property
     def left(self) -> float:
         """The seconds for which the ownership is still guaranteed."""
-        at = (
-            now()
-        )  # read the clock first, so that renewals count if another thread blocks this one here
+        # Read the clock first, so that renewals count if another thread blocks this one here.
+        at = now()
         covered = self._covered()
         if self._reason or covered == ENDED or self._pid != os.getpid():
             return 0
@@ -221,7 +232,10 @@ class Hold:
         block(self._await_ownership(timeout))
 
     async def _await_ownership(self, timeout: float | None) -> None:
-        """Wait for the ownership, indefinitely if ``timeout`` is None. A failed wait leaves the queue."""
+        """Wait for the ownership, indefinitely if ``timeout`` is None.
+
+        A failed wait leaves the queue.
+        """
         try:
             if self._borrow():
                 return
@@ -237,21 +251,28 @@ class Hold:
             raise
 
     def _log_holders(self) -> None:
-        """Log the current holders during a wait without a timeout. The caller itself may be one of them."""
+        """Log the current holders during a wait without a timeout.
+
+        The caller itself may be one of them.
+        """
         with contextlib.suppress(HawserError):
             holders = [
                 holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]
             ]
             if self._db.instance in holders:
                 log.warning(
-                    "waiting for %r, which this process already holds; waiting inside the block that holds it is a deadlock",
+                    "waiting for %r, which this process already holds; "
+                    "waiting inside the block that holds it is a deadlock",
                     self.name,
                 )
             elif holders:
                 log.info("waiting for %r, which is held by %s", self.name, ", ".join(holders))
 
     def _borrow(self) -> bool:
-        """Use the claim that `hawser agent run` holds for this process, if any. Waiting for that claim would deadlock."""
+        """Use the claim that `hawser agent run` holds for this process, if any.
+
+        Waiting for that claim would deadlock.
+        """
         fence = (
             self._db._given.get(f"{self._db.namespace}/{self.name}")
             if self._path.startswith("claims/")
@@ -270,10 +291,8 @@ class Hold:
                     {"head": newest["version"], "version": newest},
                     answer.headers["Hawser-Seen"],
                 )
-        self.fence, self._confirmed = (
-            fence,
-            math.inf,
-        )  # the command terminates this process when the claim ends
+        # The command terminates this process when the claim ends.
+        self.fence, self._confirmed = fence, math.inf
         return True
 
     def _wait(self, end: float | None) -> None:
@@ -295,13 +314,11 @@ class Hold:
                 self.lease = ""
                 continue
             grant = answer.json()
-            self._db._clock.observe(
-                grant.get("time_ms"), sent_at
-            )  # nodes before 0.4.0 do not report the time here
+            # Nodes before 0.4.0 do not report the time here.
+            self._db._clock.observe(grant.get("time_ms"), sent_at)
             self._share(DUE, self._due)
-            if (
-                grant["granted"] and self.left > 0 and not self._released
-            ):  # otherwise another process may be the owner by now
+            # After an expiry or a release, another process may be the owner.
+            if grant["granted"] and self.left > 0 and not self._released:
                 self._grant, self.fence, self._seen = (
                     grant,
                     grant["fence"],
@@ -311,7 +328,8 @@ class Hold:
             late += grant["granted"]
             if late >= MAX_LATE_GRANTS and not remaining:
                 raise Busy(
-                    f"every grant of {self.name!r} arrived after its TTL of {self.ttl:g} s had expired; increase the TTL"
+                    f"every grant of {self.name!r} arrived after its TTL of {self.ttl:g} s had "
+                    "expired; increase the TTL"
                 )
             if not grant["granted"] and end is not None and now() >= end:
                 raise Busy(f"{self.name!r} has another owner")
@@ -330,7 +348,10 @@ class Hold:
         self._start_renewals(sent + QUEUE_TIMEOUT)
 
     def _adopt(self, grant: Mapping[str, Any], since: float) -> None:
-        """Take over a claim that the cluster has granted under a new lease, whose TTL began at ``since`` or later."""
+        """Take over a claim that the cluster has granted under a new lease.
+
+        The lease's TTL began at ``since`` or later.
+        """
         self._confirmed, self.lease = since, grant["lease"]
         self._is_adopted = True
         self._grant, self.fence, self._seen = grant, grant["fence"], grant["seen"]
@@ -350,13 +371,15 @@ class Hold:
                 self._ended_lease = lease
 
     def release(self) -> None:
-        """Release the agent or the lock. If another thread is still waiting for it, end that wait."""
+        """Release the agent or the lock.
+
+        If another thread is still waiting for it, end that wait.
+        """
         self._released = True
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return
-        self._reason = (
-            self._reason or "it was released"
-        )  # set before another process can acquire the ownership
+        # Set the reason before another process can acquire the ownership.
+        self._reason = self._reason or "it was released"
         for wake in self._on_end:
             wake()
         self._close()
@@ -373,7 +396,7 @@ def held(hold: Hold, timeout: float | None) -> Iterator[Hold]:
 
 
 class Keeper:
-    """Renews all holds of a client on one thread, which exits soon after the last hold has ended."""
+    """Renews all holds of a client on one thread, which exits soon after the last hold ends."""
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -398,7 +421,8 @@ class Keeper:
             ):
                 self._changed.notify()
             was_running, self._running = self._running, True
-        # Outside the lock: start() switches greenlets, and a lock from before gevent's patching does not exclude them.
+        # Outside the lock: start() switches greenlets, and a lock from before gevent's patching
+        # does not exclude them.
         if not was_running:
             threading.Thread(
                 target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True
@@ -437,9 +461,8 @@ class Keeper:
                     lease: hold for lease, hold in self._holds.items() if not hold._reason
                 }
             if stalled:
-                limit = min(
-                    hold.ttl / 3 for hold in [*stalled, *dict(holds).values()]
-                )  # the other holds need renewals
+                # The other holds need renewals.
+                limit = min(hold.ttl / 3 for hold in [*stalled, *dict(holds).values()])
                 report_step_limit(self._transport, [hold._sync_report() for hold in stalled], limit)
             with changed:
                 if not self._holds:
@@ -458,7 +481,7 @@ class Keeper:
                 changed.wait(max(pause, 0.001))
 
     def _renew(self, holds: dict[str, Hold]) -> None:
-        """Renew leases in one request, whose timeout is short enough to detect an expiry in time."""
+        """Renew leases in one request, with a timeout short enough to detect an expiry in time."""
         reports = [report for hold in holds.values() if (report := hold._sync_report())]
         limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()

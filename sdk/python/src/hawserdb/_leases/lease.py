@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Code that a process shares with its renewer: the renewal request and the layout of shared memory."""
+"""Code shared by a process and its renewer: the renewal request and the shared memory's layout."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ SAFE_FRACTION = 0.9  # the fraction of the TTL that counts as guaranteed, to all
 RENEW_FRACTION = 1 / 6  # the fraction of the TTL after which a lease is renewed
 MAX_RENEWALS = 4096  # leases per request
 MAX_REPORTS = 1024  # reports per request
-UNHEALTHY_AFTER = (
-    3  # consecutive reports with a problem after which the leader considers an instance unhealthy
-)
+# Consecutive reports with a problem after which the leader considers an instance unhealthy.
+UNHEALTHY_AFTER = 3
 
 
 def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
-    """Return the problem text for a hung step, or "". ``silence`` holds the time of the last progress and the deadline.
+    """Return the problem text for a hung step, or "".
 
-    ``adaptive`` means that the program has set no limit. Supervisors then match the words "seems to hang".
+    ``silence`` holds the time of the last progress and the deadline. ``adaptive`` means that the
+    program has set no limit. Supervisors then match the words "seems to hang".
     """
     if not silence or now() <= silence[1]:
         return ""
@@ -35,7 +35,10 @@ def hang(silence: Sequence[float] | None, *, adaptive: bool = False) -> str:
 
 
 def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a report in the node's format. It checks for a hang, so that the renewer can report a blocked interpreter."""
+    """Return a report in the node's format.
+
+    It checks for a hang, so that the renewer can report a blocked interpreter.
+    """
     sent = dict(report)
     if problem := hang(sent.pop("silence", None), adaptive=sent.pop("by_habit", False)):
         sent["problem"] = problem
@@ -45,7 +48,10 @@ def _with_hang_check(report: Mapping[str, Any]) -> dict[str, Any]:
 def renew(
     transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float
 ) -> dict[str, str] | None:
-    """Renew leases in one request. Return the lost leases with their reasons, or None if no node confirms in time."""
+    """Renew leases in one request.
+
+    Return the lost leases with their reasons, or None if no node confirms in time.
+    """
     body = json.dumps(
         {
             "leases": leases,
@@ -63,7 +69,7 @@ def renew(
 def report_step_limit(
     transport: Transport, reports: Sequence[Mapping[str, Any] | None], limit: float
 ) -> None:
-    """Report the steps that have exceeded their limits, so that the cluster records why their claims end.
+    """Report the steps over their limits, so that the cluster records why their claims end.
 
     A report counts only together with a renewal. This renewal is the last one for these leases.
     """
@@ -96,8 +102,8 @@ ENDED = (TIMES - 1) / 1000
 class Slot:
     """The timestamps of one lease in shared memory.
 
-    A timestamp and the tag of its lease form one 64-bit word, which is read and written atomically. A late write
-    for the slot's previous lease therefore never counts for the current lease.
+    A timestamp and the tag of its lease form one 64-bit word, which is read and written atomically.
+    A late write for the slot's previous lease therefore never counts for the current lease.
     """
 
     def __init__(self, words: memoryview, index: int, tag: int) -> None:

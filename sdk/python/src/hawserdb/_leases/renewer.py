@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Starts and stops the renewer, a child process that renews leases while this interpreter is blocked.
+"""Starts and stops the renewer, a child process that renews leases while Python is blocked.
 
-This process renews its own leases whenever it can. A missing, slow or dead renewer therefore matters only while the
-interpreter is blocked.
+This process renews its own leases whenever it can. A missing, slow or dead renewer therefore
+matters only while the interpreter is blocked.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ MAX_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
 
 # The renewer skips the package's __init__, whose imports would double its start time.
 PROGRAM = (
-    "import sys; package = sys.modules['hawserdb'] = type(sys)('hawserdb'); package.__path__ = sys.argv[1:2]; "
+    "import sys; package = sys.modules['hawserdb'] = type(sys)('hawserdb'); "
+    "package.__path__ = sys.argv[1:2]; "
     "from hawserdb._leases.renewer_main import main; main(*map(int, sys.argv[2:]))"
 )
 PACKAGE_DIR = str(Path(__file__).absolute().parents[1])
@@ -66,7 +67,10 @@ def _memory() -> IO[bytes]:
 
 
 class Renewer:
-    """The renewer of this process, for all clients and threads. No method waits for the renewer to answer."""
+    """The renewer of this process, for all clients and threads.
+
+    No method waits for the renewer to answer.
+    """
 
     def __init__(self) -> None:
         self._reset()
@@ -83,10 +87,10 @@ class Renewer:
         self._unsent = bytearray()
 
     def add(self, sent: float, due: float) -> Slot | None:
-        """Return a slot for a lease that was opened at ``sent``, or None if no renewer can cover the lease."""
+        """Return a slot for a lease opened at ``sent``, or None if no renewer can cover it."""
         with self._lock:
-            # A greenlet passes a lock that predates gevent's patch. If it then blocked the interpreter, the greenlet
-            # that is starting the renewer could not finish.
+            # A greenlet passes a lock that predates gevent's patch. If it then blocked the
+            # interpreter, the greenlet that is starting the renewer could not finish.
             deadline = now() + START_TIMEOUT
             while self._started == math.inf and now() < deadline:
                 time.sleep(0.005)
@@ -127,9 +131,8 @@ class Renewer:
             if not self._running:
                 self._unsent.clear()
             elif self._unsent:
-                with contextlib.suppress(
-                    OSError
-                ):  # the next call sends the rest, or finds the renewer dead
+                # The next call sends the rest, or finds the renewer dead.
+                with contextlib.suppress(OSError):
                     del self._unsent[
                         : self._running[1].send(
                             bytes(self._unsent), getattr(socket, "MSG_NOSIGNAL", 0)
@@ -146,9 +149,8 @@ class Renewer:
         if reason := _unsupported_reason():
             self._give_up(reason)
             return
-        self._started = (
-            math.inf
-        )  # under gevent, other greenlets run during the start, and may pass the lock
+        # Under gevent, other greenlets run during the start, and may pass the lock.
+        self._started = math.inf
         try:
             self._spawn()
         except Exception as error:  # sandboxes and patched modules raise arbitrary exceptions
@@ -161,15 +163,15 @@ class Renewer:
             self._file = _memory()
             self._file.truncate(8 * WORDS * SLOTS)
             self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
-            if util := sys.modules.get(
-                "multiprocessing.util"
-            ):  # children of multiprocessing exit without running atexit handlers
+            if util := sys.modules.get("multiprocessing.util"):
+                # Children of multiprocessing exit without running atexit handlers.
                 util.Finalize(None, self.close, exitpriority=0)
         flags = "-ISB" if sys.dont_write_bytecode else "-IS"
         ours, theirs = socket.socketpair()
         with theirs, contextlib.ExitStack() as on_error, contextlib.ExitStack() as always:
             on_error.enter_context(ours).setblocking(False)
-            # gevent's Popen runs the fork handlers in the child, where forget() closes the original descriptor.
+            # gevent's Popen runs the fork handlers in the child, where forget() closes the original
+            # descriptor.
             memory = os.dup(self._file.fileno())
             always.callback(os.close, memory)
             with contextlib.suppress(OSError):

@@ -3,8 +3,8 @@
 
 """The main program of the renewer, which renews the leases that its parent is too busy to renew.
 
-It reads one line of JSON per lease from standard input, and responds only through shared memory. It exits when the
-input is closed or the parent has exited.
+It reads one line of JSON per lease from standard input, and responds only through shared memory. It
+exits when the input is closed or the parent has exited.
 """
 
 from __future__ import annotations
@@ -37,11 +37,12 @@ from .lease import (
     report_step_limit,
 )
 
-LATE_FRACTION = (
-    1 / 4
-)  # the renewer takes over when the parent has not renewed for this fraction of the TTL
+# The renewer takes over when the parent has not renewed for this fraction of the TTL.
+LATE_FRACTION = 1 / 4
 MAX_POLL = 1.0  # maximum seconds between two checks of the parent
-READ_PAUSE = 0.04  # seconds between two reads, so that a parent with many short leases does not wake this process for each
+# Seconds between two reads, so that a parent with many short leases does not wake this process for
+# each.
+READ_PAUSE = 0.04
 
 
 class Lease:
@@ -52,9 +53,8 @@ class Lease:
         self.id, self.report = message["lease"], message["report"]
         self.ttl: float = message["ttl"]
         self.cluster = json.dumps(message["cluster"])
-        self.is_over_limit = (
-            False  # the step has exceeded its limit, and the final renewal has been sent
-        )
+        # Whether the step has exceeded its limit, and the final renewal has been sent.
+        self.is_over_limit = False
 
     def left(self, at: float) -> float:
         """Return the seconds for which the lease is still guaranteed."""
@@ -64,7 +64,10 @@ class Lease:
         )
 
     def needs_renewal(self, at: float) -> bool:
-        """Report whether the parent is late, and still wants the lease or has not reported the end of a step's limit."""
+        """Report whether the renewer must renew the lease, because the parent is late.
+
+        The parent must still want the lease, or not have reported the end of a step's limit.
+        """
         if 0 < self.slot[DUE] <= at and self.report and not self.is_over_limit:
             return at - self.slot[OWN] >= LATE_FRACTION * self.ttl and self.left(at) > 0
         is_late = (
@@ -75,7 +78,7 @@ class Lease:
 
 
 class Cluster:
-    """Renews the leases of one cluster on a separate thread, so that an unresponsive cluster delays no other."""
+    """Renews one cluster's leases on its own thread, so that its outage delays no other cluster."""
 
     def __init__(self, settings: str) -> None:
         self._settings = json.loads(settings)
@@ -119,7 +122,7 @@ def is_running(pid: int) -> bool:
         else:
             state = subprocess.check_output(  # noqa: S603
                 ["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=MAX_POLL
-            )  # noqa: RUF100, S603
+            )
     return state.strip()[:1] not in (b"", b"T", b"t", b"Z", b"X")
 
 

@@ -18,9 +18,8 @@ from .lease import hang
 log = logging.getLogger("hawserdb")
 
 TIMEOUT = 2.0  # seconds per lookup; logging must not delay the agent
-LOOKBACK = datetime.timedelta(
-    seconds=10
-)  # a problem this shortly before an owner's last renewal explains its silence
+# A problem within this time before an owner's last renewal explains the owner's silence.
+LOOKBACK = datetime.timedelta(seconds=10)
 
 
 def log_loss(hold: Hold, reason: str) -> None:
@@ -52,7 +51,10 @@ def log_takeover(hold: Hold) -> None:
 
 
 def follows_expired_claim(hold: Hold) -> bool:
-    """Report whether an owner that saved nothing has lost the agent by expiry, between its newest version and this claim."""
+    """Report whether the previous owner's claim has expired without a save.
+
+    Only an expiry between the agent's newest version and this claim counts.
+    """
     version = hold._grant.get("version")
     # The grant and the end of a claim each add 1 to the epoch, so most claims need no request.
     if not version or hold._epoch <= version["epoch"] + 2:

@@ -41,8 +41,9 @@ T = TypeVar("T")
 D = TypeVar("D")
 log = logging.getLogger("hawserdb")
 
-# A handle searches for a delta if a state has at least this size and the node is remote. The search takes about 1 ms per MiB.
-# A delta that follows from the encoding of a JSON state needs no search, so the handle sends it to every node.
+# A handle searches for a delta if a state has at least this size and the node is remote. The search
+# takes about 1 ms per MiB. A delta that follows from the encoding of a JSON state needs no search,
+# so the handle sends it to every node.
 MIN_DELTA = 64 << 10
 
 
@@ -116,11 +117,17 @@ class Agent:
         self._db = db
         self.name = db._name_of(name)
         self.head = 0
-        """The version that this handle last loaded or saved, or 0 for none. The next save builds on it."""
+        """The version that this handle last loaded or saved, or 0 for none.
+
+        The next save builds on it.
+        """
         self._seen: str | None = None
         self._lost: _UnconfirmedSave | None = None
         self._saves_often = False
-        """Whether the handle makes frequent small changes. It then sends deltas unless the state is small and the node is local."""
+        """Whether the handle makes frequent small changes.
+
+        It then sends deltas unless the state is small and the node is local.
+        """
         self._cache = SaveCache()
         self._taken = 0
         """The number of the last message that receive has returned."""
@@ -150,22 +157,27 @@ class Agent:
         tags: Iterable[str] | None = None,
         order: int | None = None,
     ) -> Version:
-        """Save a state as the next version. The save, ``consume`` and ``send`` are one atomic change.
+        """Save a state as the next version.
+
+        The save, ``consume`` and ``send`` are one atomic change.
 
         >>> agent.save({"step": 1}, labels={"model": "small"}).number
         1
 
         Args:
-            state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and bytes unchanged.
+            state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and
+                bytes unchanged.
             labels: Labels for the version.
             schema: The name of the state's format.
             overwrite: Save even if another writer has saved since the last load.
             consume: Messages to remove from the agent's inbox.
             send: Messages to send, as pairs of an agent's name and a payload.
-            wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve` of that prefix runs
-                a step. A later save replaces or removes the wake time.
-            tags: Replace the tags by which :meth:`Hawser.agents` finds the agent, and its order. By default both are kept.
-            order: With ``tags``, the agent's sort key, from 1 to 2**53 - 1; by default its creation time in Unix microseconds.
+            wake: A prefix of the agent's name, and the time or delay at which :meth:`Hawser.serve`
+                of that prefix runs a step. A later save replaces or removes the wake time.
+            tags: Replace the tags by which :meth:`Hawser.agents` finds the agent, and its order. By
+                default both are kept.
+            order: With ``tags``, the agent's sort key, from 1 to 2**53 - 1; by default its creation
+                time in Unix microseconds.
 
         Returns:
             The new version.
@@ -173,13 +185,15 @@ class Agent:
         Raises:
             Conflict: Another writer has saved since the last load, and ``overwrite`` is not set.
             Fenced: Another process owns the agent.
-            Invalid: The state cannot be stored as JSON, or ``wake``, ``tags`` or ``order`` is not valid.
+            Invalid: The state cannot be stored as JSON, or ``wake``, ``tags`` or ``order`` is not
+                valid.
             TooLarge: The state or a message exceeds its limit.
             OutcomeUnknown: The response was lost, and the state may have been saved.
         """
         data, content_type = self._cache.encode(state)
         if wake is not None:
-            # Only claims refresh the estimate of the cluster's time, so an ordinary client's estimate may be old.
+            # Only claims refresh the estimate of the cluster's time, so an ordinary client's
+            # estimate may be old.
             clock = self._db._clock.read if self._db._clock.is_test else time.time
             labels = {**(labels or {}), **wake_labels(self.name, wake, clock)}
         messages = Messages(
@@ -208,7 +222,10 @@ class Agent:
         hints: Sequence[tuple[int, int]] = (),
         tagging: Tagging | None = None,
     ) -> Version:
-        """Save bytes of any content type, as :meth:`save` does. ``hints`` are passed to :meth:`SaveCache.delta`."""
+        """Save bytes of any content type, as :meth:`save` does.
+
+        ``hints`` are passed to :meth:`SaveCache.delta`.
+        """
         if overwrite and messages:
             raise Invalid("cannot overwrite in a save with messages: load the agent, then save")
         digest = self._cache.sha256(data)
@@ -297,7 +314,10 @@ class Agent:
         wait: float = 0,
         query: Mapping[str, str] | None = None,
     ) -> Answer:
-        """Send a write with a new idempotency key. Its conditions let the node recognize a retry."""
+        """Send a write with a new idempotency key.
+
+        Its conditions let the node recognize a retry.
+        """
         condition = self._latest() if overwrite else self._condition()
         key = headers.get("Idempotency-Key") or os.urandom(16).hex()
         all_headers = {
@@ -393,7 +413,8 @@ class Agent:
     ) -> Any:
         """Load the newest state, on which the next save builds.
 
-        With ``version`` or ``label``, load an older state and leave the handle's position unchanged.
+        With ``version`` or ``label``, load an older state and leave the handle's position
+        unchanged.
 
         >>> state = agent.load(default={"step": 0})
         >>> state["step"] += 1
@@ -404,7 +425,8 @@ class Agent:
             version: The number of the version to load.
             label: Labels that the version must have.
             default: The value to return if the agent does not exist.
-            as_: A dataclass or a pydantic model to convert the state to. ``bytes`` returns the state as it is stored.
+            as_: A dataclass or a pydantic model to convert the state to. ``bytes`` returns the
+                state as it is stored.
 
         Returns:
             The state, or ``default``.
@@ -432,7 +454,10 @@ class Agent:
         unless: int = 0,
         wait: float = 0,
     ) -> T:
-        """Call ``read`` with a state and its content type, and return the result. Raise Unchanged if ``unless`` is the newest."""
+        """Call ``read`` with a state and its content type, and return the result.
+
+        Raise Unchanged if ``unless`` is the newest.
+        """
         query: dict[str, Any] = filter_of(label)
         if version is not None:
             query["version"] = version
@@ -451,14 +476,13 @@ class Agent:
                 for seen in (self._seen, answer._fields.get("hawser-seen"))
                 if seen
             }
-            if (
-                len(generations) > 1
-            ):  # the cluster was restored, so the number can name another state, and a write would fail
+            if len(generations) > 1:
+                # The cluster was restored, so the number can name another state, and a write would
+                # fail.
                 return self._load(read, version=version, label=label, wait=wait)
             raise Unchanged
-        number = int(
-            answer._fields["etag"].strip('W/"')
-        )  # a proxy may turn the ETag into a weak one
+        # A proxy may turn the ETag into a weak one.
+        number = int(answer._fields["etag"].strip('W/"'))
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
         if f"sha-256=:{digest}:" != answer._fields.get("repr-digest"):
             raise Corrupt(f"version {number} of {self.name!r} does not match its SHA-256 checksum")
@@ -496,10 +520,13 @@ class Agent:
         )
 
     def delete(self, *, purge: bool = False) -> None:
-        """Delete the agent with all of its versions. :meth:`Agent.undelete` can restore it for 7 days.
+        """Delete the agent with all of its versions.
+
+        :meth:`Agent.undelete` can restore it for 7 days.
 
         Args:
-            purge: Delete the agent permanently. This also works for an agent that is already deleted.
+            purge: Delete the agent permanently. This also works for an agent that is already
+                deleted.
 
         Raises:
             Conflict: Another writer has saved since the last load.
@@ -621,7 +648,8 @@ class Agent:
             *versions: The numbers of the versions. Versions that are already gone are ignored.
 
         Raises:
-            HawserError: With the code ``"refused"``, if a version is the newest, is pinned or is in a cut.
+            HawserError: With the code ``"refused"``, if a version is the newest, is pinned or is in
+                a cut.
         """
         self._db.call(
             "POST", "remove/" + self.name, body=json.dumps({"versions": versions}).encode()
@@ -657,7 +685,8 @@ class Agent:
         Args:
             payload: The content of the message.
             labels: Labels for the message.
-            create: Create the agent if it does not exist. Its first step then gets the ``start`` state.
+            create: Create the agent if it does not exist. Its first step then gets the ``start``
+                state.
 
         Returns:
             The number of the message in the inbox.
@@ -671,8 +700,8 @@ class Agent:
     def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message.
 
-        A message stays in the inbox until a save consumes it; in a step, :meth:`Turn.receive` arranges
-        that. A new handle starts again with the oldest message.
+        A message stays in the inbox until a save consumes it; in a step, :meth:`Turn.receive`
+        arranges that. A new handle starts again with the oldest message.
 
         >>> version = agent.save({"topics": []})
         >>> number = agent.send("ropes")
@@ -692,7 +721,7 @@ class Agent:
         return message
 
     async def _next_message(self, timeout: float | None) -> Message | None:
-        """Return the next message as receive does, without advancing the handle's position in the inbox."""
+        """Return the next message as receive does, but keep the handle's position in the inbox."""
         end, after = None if timeout is None else now() + timeout, self._taken
         while True:
             remaining = math.inf if end is None else max(end - now(), 0)
@@ -701,16 +730,15 @@ class Agent:
                 if ANSWERS not in message.labels:  # Turn.ask consumes or drops answers
                     return message
                 after = message.number
-            if (
-                not messages and remaining <= self._poll
-            ):  # only a read that lasts until the deadline shows that nothing came
+            if not messages and remaining <= self._poll:
+                # Only a read that lasts until the deadline shows that nothing came.
                 return None
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         return block(self._await_inbox(after, wait))
 
     async def _await_inbox(self, after: int, wait: float) -> list[Message]:
-        """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds if there are none."""
+        """Return the oldest messages after number ``after``, waiting up to ``wait`` seconds."""
         query = {"after": after, "wait_ms": int(1000 * wait)}
         answer = await self._db._request("GET", "messages/" + self.name, query=query, wait=wait)
         return [Message.of(m) for m in answer.json()["messages"]]
@@ -762,30 +790,35 @@ class Agent:
 
         The result is recorded under ``id``, and later calls return it without calling again, in
         any process and after a rollback. It is kept as JSON: without ``as_``, a tuple comes back
-        as a list, a date as a string, and a dataclass or a model as a dict, even from the first call.
-        A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its types.
-        A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
-        processes get :class:`EffectResultGone`. While the cluster is away, the result waits for
-        up to five minutes to be recorded.
+        as a list, a date as a string, and a dataclass or a model as a dict, even from the first
+        call. A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its
+        types. A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
+        processes get :class:`EffectResultGone`. While the cluster is away, the result waits for up
+        to five minutes to be recorded.
 
         Args:
             id: The name of the effect within the agent. A repeated step must compute the same id.
             call: The function that makes the call.
             *args: Positional arguments for ``call``.
-            on_unknown: What to do if an earlier attempt failed or its process died. ``"retry"`` calls again,
-                ``"ask"`` raises until the effect is resolved, and ``"skip"`` always raises.
-                The default is ``"retry"`` with ``key_as``, and ``"ask"`` without.
-            key_as: The parameter of ``call`` that gets an idempotency key, which is the same for all attempts.
+            on_unknown: What to do if an earlier attempt failed or its process died. ``"retry"``
+                calls again, ``"ask"`` raises until the effect is resolved, and ``"skip"`` always
+                raises. The default is ``"retry"`` with ``key_as``, and ``"ask"`` without.
+            key_as: The parameter of ``call`` that gets an idempotency key, which is the same for
+                all attempts.
             as_: The type of the result, such as a dataclass, a pydantic model or ``list[Receipt]``.
-            **kwargs: Keyword arguments for ``call``. Pass one that has the name of a parameter above with a lambda.
+            **kwargs: Keyword arguments for ``call``. Pass one that has the name of a parameter
+                above with a lambda.
 
         Returns:
             The recorded result, converted to ``as_`` if that is given.
 
         Raises:
-            EffectUnknown: The outcome of an earlier attempt is unknown, and the policy is ``"ask"``.
-            EffectSkipped: The outcome of an earlier attempt is unknown, and the policy is ``"skip"``.
-            EffectFailed: An earlier attempt raised :class:`NotDone`, or the effect was resolved as failed.
+            EffectUnknown: The outcome of an earlier attempt is unknown, and the policy is
+                ``"ask"``.
+            EffectSkipped: The outcome of an earlier attempt is unknown, and the policy is
+                ``"skip"``.
+            EffectFailed: An earlier attempt raised :class:`NotDone`, or the effect was resolved as
+                failed.
             EffectResultGone: The effect has happened, and the journal does not have its result.
             Invalid: The result does not match ``as_``. The effect stays recorded.
 
@@ -830,8 +863,8 @@ class Agent:
 
         Args:
             id: The id of the effect.
-            state: ``"done"`` if the effect happened. ``"retry"`` if it did not happen and the next attempt should
-                make the call. ``"failed"`` if it did not happen and must not happen.
+            state: ``"done"`` if the effect happened. ``"retry"`` if it did not happen and the next
+                attempt should make the call. ``"failed"`` if it did not happen and must not happen.
             reason: How you found out the outcome.
             result: The result that :meth:`Agent.effect` returns after ``"done"``.
             force: Resolve the effect even though its process still owns the agent.
@@ -849,16 +882,19 @@ class Agent:
         """Read the agent's output stream, and wait for new events. The agent need not exist yet.
 
         Args:
-            after: The id of the last event that you have seen, or ``"now"``. By default the reader starts at the oldest event.
+            after: The id of the last event that you have seen, or ``"now"``. By default the reader
+                starts at the oldest event.
 
         Returns:
-            An iterator of :class:`StreamEvent`. It raises :class:`HawserError` with the code ``"compacted"`` if the
-            events after its position have expired.
+            An iterator of :class:`StreamEvent`. It raises :class:`HawserError` with the code
+            ``"compacted"`` if the events after its position have expired.
         """
         return StreamReader(self, after)
 
     def sign_stream(self, *, ttl: float | datetime.timedelta = URL_TTL) -> StreamURL:
-        """Create a URL with which a browser can read the agent's output stream, and nothing else. The agent need not exist yet.
+        """Create a URL with which a browser can read the agent's output stream, and nothing else.
+
+        The agent need not exist yet.
 
         Args:
             ttl: The seconds for which the URL is valid, at most 7 days.
@@ -872,16 +908,19 @@ class Agent:
         return sign(self, ttl)
 
     def _hang_detectors(self) -> set[_hang.HangDetector]:
-        """Return the hang detectors that an effect of this handle concerns. A step may use any handle."""
+        """Return the hang detectors that an effect of this handle concerns.
+
+        A step may use any handle.
+        """
         current = _hang.current.get()
         return {current} if current else set()
 
     def observe(self, /, **metrics: float) -> str:
-        """Report metrics, which the cluster compares with the agent's earlier metrics to detect anomalies.
+        """Report metrics, which the cluster compares with earlier ones to detect anomalies.
 
         The cluster keeps the newest 500 sets of metrics, and evaluates them from the 51st on.
-        ``hawser agent anomalies`` and the console show an anomalous set for an hour. If the cluster is
-        unavailable, full or too old, the set is dropped.
+        ``hawser agent anomalies`` and the console show an anomalous set for an hour. If the cluster
+        is unavailable, full or too old, the set is dropped.
 
         >>> for n in range(50):
         ...     odd = agent.observe(latency=200 + n % 9, tokens=900 + n)
@@ -923,7 +962,8 @@ class Agent:
         1
 
         Args:
-            ttl: The seconds for which this process may be dead, suspended or disconnected before the next one gets the agent.
+            ttl: The seconds for which this process may be dead, suspended or disconnected before
+                the next one gets the agent.
             timeout: The seconds to wait for the agent; by default there is no limit.
             priority: Waiting processes with a higher priority get the agent first.
 
@@ -941,7 +981,10 @@ class Agent:
 
 
 class Owned(Agent):
-    """A handle for an agent that this process owns, from :meth:`Agent.claim`. It starts at the newest version."""
+    """A handle for an agent that this process owns, from :meth:`Agent.claim`.
+
+    It starts at the newest version.
+    """
 
     def __init__(self, db: Client, hold: Hold) -> None:
         super().__init__(db, hold.name)
@@ -951,14 +994,15 @@ class Owned(Agent):
         self._poll = hold.ttl  # so that a wait for messages notices the loss of the claim
         newest = hold._grant.get("version") or {}
         label = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
-        self._by_txn = (
-            self.head,
-            int(label) if label.isdecimal() else self.head,
-        )  # a version number, and the value of _last_save for it
+        # A version number, and the value of _last_save for it.
+        self._by_txn = self.head, int(label) if label.isdecimal() else self.head
 
     @property
     def _last_save(self) -> int:
-        """The newest version that no transaction created. A retried step sees the same value despite transactions."""
+        """The newest version that no transaction created.
+
+        A retried step sees the same value despite transactions.
+        """
         number, last_save = self._by_txn
         return last_save if number == self.head else self.head
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Combines the concurrent saves of several agents into one request, so that they share a round trip and a log entry."""
+"""Combines concurrent saves of several agents into one request, round trip and log entry."""
 
 from __future__ import annotations
 
@@ -36,16 +36,15 @@ class _Save:
     head: dict[str, Any]
     body: bytes
     result: Any = None  # stays None if the save was not part of a successful request
-    signal: threading.Lock = field(
-        default_factory=lambda: threading.Lock()
-    )  # gevent may patch Lock after this import
+    # gevent may patch Lock after this import.
+    signal: threading.Lock = field(default_factory=lambda: threading.Lock())
 
 
 class SaveBatcher:
     """Sends a save at once if no request is in flight. Otherwise the save joins the next request.
 
-    It has no thread of its own: the thread of the first waiting save sends the request. Each save succeeds or fails
-    on its own. The nodes must be of 0.3.0 or later.
+    It has no thread of its own: the thread of the first waiting save sends the request. Each save
+    succeeds or fails on its own. The nodes must be of 0.3.0 or later.
     """
 
     def __init__(self, db: Connection) -> None:
@@ -62,7 +61,7 @@ class SaveBatcher:
         headers: Mapping[str, str],
         body: bytes,
     ) -> Any:
-        """Send a save with an idempotency key, and return the response or raise the error, as :meth:`Hawser.call` does."""
+        """Send a save with an idempotency key; return or raise as :meth:`Hawser.call` does."""
         with self._lock:
             is_alone = not self._in_flight and not self._waiting
             self._in_flight += is_alone
@@ -108,7 +107,10 @@ class SaveBatcher:
             ) from error
 
     def _join(self, save: _Save, append: Mapping[str, str] | None) -> list[_Save]:
-        """Return the saves that the caller must send, or an empty list after another thread has sent the caller's save."""
+        """Return the saves that the caller must send.
+
+        The list is empty after another thread has sent the caller's save.
+        """
         if append:
             save.head["append"] = query_string(append)
         save.signal.acquire()
@@ -139,7 +141,7 @@ class SaveBatcher:
             save.result = result
 
     def _finish(self, batch: list[_Save]) -> None:
-        """Wake the threads of the saves that were sent, and the thread that sends the next request."""
+        """Wake the threads whose saves were sent, and the thread that sends the next request."""
         for save in batch[1:]:
             save.signal.release()
         with self._lock:

@@ -33,18 +33,19 @@ from .message import payload_of
 from .receipt import Receipt, Stage, receipts_of
 
 Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
-"""The types that the journal returns unchanged. A subclass, such as an enum of strings, comes back as its base."""
+"""The types that the journal returns unchanged.
+
+A subclass, such as an enum of strings, comes back as its base.
+"""
 Policy = Literal["retry", "ask", "skip"]
 log = logging.getLogger("hawserdb")
 
-RECORD_TIME = (
-    300.0  # seconds for which recording an outcome is retried while the cluster is unavailable
-)
+# Seconds for which recording an outcome is retried while the cluster is unavailable.
+RECORD_TIME = 300.0
 MAX_RESULT, MAX_REASON = 1_000_000, 256  # bytes
 MOST_RESULT = MAX_RESULT  # deprecated alias
-NOT_KEPT = (
-    b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
-)
+# Recorded in place of a result.
+NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"
 
 
 class NotCalled(Exception):
@@ -60,17 +61,20 @@ def bind(
 ) -> Callable[..., Any]:
     """Return the function of an effect with its keyword arguments.
 
-    Mistakes are refused before the effect begins. Afterwards a TypeError would leave its outcome unknown.
+    Mistakes are refused before the effect begins. Afterwards a TypeError would leave its outcome
+    unknown.
     """
     if not callable(call):
         raise TypeError(
-            f"effect {name!r} requires a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))"
+            f"effect {name!r} requires a function, not {call!r}: "
+            "write effect(id, pay, order), not effect(id, pay(order))"
         )
     if not kwargs:
         return call
     if key_as in kwargs:
         raise TypeError(
-            f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument"
+            f"effect {name!r} got {key_as}=, "
+            f"but key_as={key_as!r} passes the idempotency key in that argument"
         )
     try:
         signature_of(call, follow_wrapped=False).bind(
@@ -94,7 +98,10 @@ async def run_once(
     key_as: str | None,
     as_: Any,
 ) -> Any:
-    """Make a call unless the journal has its result, and return the result. See :meth:`Agent.effect`."""
+    """Make a call unless the journal has its result, and return the result.
+
+    See :meth:`Agent.effect`.
+    """
     if inspect.iscoroutinefunction(call):
         raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
     if isinstance(as_, str):
@@ -106,7 +113,8 @@ async def run_once(
         return result if as_ is None else convert(result, as_)
     except Invalid as error:
         raise Invalid(
-            f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: {error}"
+            f"effect {name!r} of {agent.name!r} was executed, but its result does not match as_: "
+            f"{error}"
         ) from error
 
 
@@ -116,7 +124,8 @@ class _Effect:
     def __init__(
         self, agent: Handle, name: str, policy: Policy, receipt: Receipt, as_: Any
     ) -> None:
-        # Typed values are slow to import, so only a program with effects loads them. An import error must precede the call.
+        # Typed values are slow to import, so only a program with effects loads them. An import
+        # error must precede the call.
         from .._codec.result import encode_as, read
 
         self._decode, self._encode_as = read, encode_as
@@ -128,9 +137,8 @@ class _Effect:
             as_,
         )
         self._what = f"effect {name!r} of {agent.name!r}"
-        self._fence = (
-            agent._fence()
-        )  # the outcome is recorded with this fence, even if the claim has ended by then
+        # The outcome is recorded with this fence, even if the claim has ended by then.
+        self._fence = agent._fence()
 
     async def run(self, call: Callable[[str], Any]) -> Any:
         receipt = self._receipt
@@ -171,7 +179,8 @@ class _Effect:
         if inspect.iscoroutine(awaitable):
             awaitable.close()
         raise TypeError(
-            f"the function of {self._what} returned {type(awaitable).__name__}, which is never awaited; "
+            f"the function of {self._what} returned {type(awaitable).__name__}, "
+            "which is never awaited; "
             "use AsyncHawser, and await every call inside the function"
         )
 
@@ -184,12 +193,10 @@ class _Effect:
             except HawserError as error:
                 if error.code not in ("request_mismatch", "not_found", "invalid"):
                     raise
-                receipt.stage = (
-                    Stage.NOTHING
-                )  # the journal has a different outcome, or will never accept this one
-        if (
-            receipt.stage != Stage.NOT_CALLED
-        ):  # otherwise keep the nonce, by which the journal recognizes the earlier attempt
+                # The journal has a different outcome, or will never accept this one.
+                receipt.stage = Stage.NOTHING
+        # After NOT_CALLED keep the nonce, by which the journal recognizes the earlier attempt.
+        if receipt.stage != Stage.NOT_CALLED:
             receipt.nonce = secrets.token_hex(16)
         receipt.stage = receipt.stage or Stage.NOT_CALLED
         entry = self._call(
@@ -210,12 +217,16 @@ class _Effect:
         return entry
 
     def _recall(self, entry: Mapping[str, Any]) -> Any:
-        """Return the recorded result of an effect that must not run again, or raise the error that explains its absence."""
+        """Return the recorded result of an effect that must not run again.
+
+        Without a result, raise the error that explains its absence.
+        """
         if entry["state"] == "done":
             data = payload_of(entry, "result")
             if data == NOT_KEPT:  # an upgraded node returns this error itself
                 raise EffectResultGone(
-                    f"{self._what} was executed and will not run again, but its result could not be stored; continue without it"
+                    f"{self._what} was executed and will not run again, "
+                    "but its result could not be stored; continue without it"
                 )
             return self._decode(data, strict=self._as is None)
         if entry["state"] == "failed":
@@ -232,9 +243,8 @@ class _Effect:
     def _result(self) -> Any:
         """Return the result of this process's call in the form in which other processes read it."""
         receipt = self._receipt
-        if isinstance(
-            receipt.value, (Iterator, AsyncIterator)
-        ):  # a retried step would find the iterator exhausted
+        if isinstance(receipt.value, (Iterator, AsyncIterator)):
+            # A retried step would find the iterator exhausted.
             receipt.stage = Stage.NOTHING
         return receipt.value if receipt.data is None else self._decode(receipt.data)
 
@@ -253,7 +263,10 @@ class _Effect:
             await Wait(0.1)
 
     def _finish(self) -> None:
-        """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""
+        """Send the outcome to the journal.
+
+        A result that is too long or has no JSON form is recorded as not kept.
+        """
         receipt = self._receipt
         if receipt.failed or (receipt.data is not None and len(receipt.data) <= MAX_RESULT):
             with contextlib.suppress(TooLarge):  # nodes that are not upgraded have a lower limit
@@ -273,7 +286,8 @@ class _Effect:
             else f"is too large ({len(receipt.data)} bytes)"
         )
         log.warning(
-            "the result of %s %s: the effect is recorded without a result, so other processes cannot read it",
+            "the result of %s %s: "
+            "the effect is recorded without a result, so other processes cannot read it",
             self._what,
             why,
         )

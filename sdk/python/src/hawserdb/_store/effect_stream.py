@@ -18,7 +18,10 @@ current_effect: contextvars.ContextVar[EffectStream | None] = contextvars.Contex
 
 
 class EffectStream:
-    """The chunks of one call of an effect. They form a separate step, because a repeated turn does not repeat the effect."""
+    """The chunks of one call of an effect.
+
+    They form a separate step, because a repeated turn does not repeat the effect.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -27,7 +30,7 @@ class EffectStream:
         self.has_returned = False
 
     async def call(self, function: Callable[[str], Any], key: str) -> Any:
-        """Call the effect's function, and store its chunks before the caller records its outcome."""
+        """Call the effect's function, and store its chunks before its outcome is recorded."""
         token = current_effect.set(self)
         try:
             result = await resolve(function(key))

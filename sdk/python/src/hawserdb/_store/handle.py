@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The part of an agent's handle that effects, streams and multi-agent saves use. ``Agent`` implements it."""
+"""The part of an agent's handle that effects, streams and multi-agent saves use.
+
+``Agent`` implements it.
+"""
 
 from __future__ import annotations
 

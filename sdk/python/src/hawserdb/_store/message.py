@@ -21,7 +21,8 @@ from .._transport.connection import Connection
 
 ANSWER_TO = "hawser.answer-to"  # the label of a question: the agent that waits for the answer
 ANSWERS = "hawser.answers"  # the label of an answer: the id of the question
-# Errors after which the session's next sequence number may be used up, or the session may have expired.
+# Errors after which the session's next sequence number may be used up, or the session may have
+# expired.
 IN_DOUBT = ("outcome_unknown", "request_expired", "request_mismatch")
 # Part of the error for a sequence number that is too high. Nodes report it with no code of its own.
 GAP = "sequence_gap"
@@ -35,7 +36,7 @@ class Message:
     """The message's position in the inbox."""
     payload: bytes
     sender: tuple[str, int] | None
-    """The sending agent and the version that was saved with the message, or None if no agent sent it."""
+    """The sending agent and the version saved with the message, or None if no agent sent it."""
     labels: Mapping[str, str]
     sent_at: datetime.datetime
     id: str
@@ -122,13 +123,17 @@ class Sender:
             try:
                 return self._next(agent, data, headers, create)
             except HawserError as error:
-                # A session expires after a day without use. A restore from a backup sets its sequence number back.
+                # A session expires after a day without use. A restore from a backup sets its
+                # sequence number back.
                 if not is_old or (error.code != "request_expired" and error.reason_code != GAP):
                     raise
             return self._next(agent, data, headers, create)
 
     def _next(self, agent: str, data: bytes, headers: Mapping[str, str], create: bool) -> int:
-        """Send a message with the session's next sequence number. A rejected message does not use up a number."""
+        """Send a message with the session's next sequence number.
+
+        A rejected message does not use up a number.
+        """
         query = {
             "session": self._session,
             "sequence": self._sequence + 1,
@@ -148,7 +153,10 @@ class Sender:
             if isinstance(error, NotFound):
                 error.agent = agent
             elif isinstance(error, Invalid) and error.reason_code == "feature_level":
-                error.advice = "The option create needs feature level 4, so upgrade all nodes to 0.3.0 or later"
+                error.advice = (
+                    "The option create needs feature level 4, "
+                    "so upgrade all nodes to 0.3.0 or later"
+                )
             raise
         self._sequence += 1
         return int(answer.json()["number"])

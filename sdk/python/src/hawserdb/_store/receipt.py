@@ -17,9 +17,8 @@ from typing import Any
 
 from .._tasks.scheduler import blocking
 
-GRACE_PERIOD = (
-    30.0  # seconds that an effect's function gets to finish while another call waits for it
-)
+# Seconds that an effect's function gets to finish while another call waits for it.
+GRACE_PERIOD = 30.0
 MAX_RECEIPTS, MAX_BYTES = 10_000, 64 << 20
 VALUE_BYTES = 1 << 20  # assumed size of a result without a JSON form, whose real size is unknown
 
@@ -35,7 +34,10 @@ class Stage(enum.IntEnum):
 
 @dataclass
 class Receipt:
-    """One effect, begun with ``nonce``. ``data`` is the result as JSON, and ``value`` holds a result that has no JSON form."""
+    """One effect, begun with ``nonce``.
+
+    ``data`` is the result as JSON, and ``value`` holds a result that has no JSON form.
+    """
 
     stage: Stage = Stage.NOTHING
     nonce: str = field(default_factory=lambda: secrets.token_hex(16))
@@ -50,7 +52,10 @@ class Receipt:
 
 
 class Receipts:
-    """The receipts of one client in one process. They outlive claims, because this client may be the next owner too."""
+    """The receipts of one client in one process.
+
+    They outlive claims, because this client may be the next owner too.
+    """
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
@@ -60,7 +65,10 @@ class Receipts:
 
     @contextlib.contextmanager
     def use(self, agent: str, name: str) -> Iterator[Receipt]:
-        """Yield an effect's receipt. Wait for a concurrent call: indefinitely while it records, GRACE_PERIOD while it runs."""
+        """Yield an effect's receipt.
+
+        Wait for a concurrent call: indefinitely while it records, GRACE_PERIOD while it runs.
+        """
         key = (agent, name)
         with self._changed:
             if key in self._running:
@@ -90,7 +98,11 @@ class Receipts:
         return receipt
 
     def _keep(self, key: tuple[str, str], receipt: Receipt) -> None:
-        """Store a receipt. At the limits, evict the oldest of the lowest stage; its effect's policy applies, as after a crash."""
+        """Store a receipt.
+
+        At the limits, evict the oldest of the lowest stage; its effect's policy applies, as after a
+        crash.
+        """
         other = self._take(key)
         self._kept[key] = receipt = other if other and other.stage > receipt.stage else receipt
         self._bytes += receipt.size

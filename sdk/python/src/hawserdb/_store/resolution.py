@@ -36,7 +36,10 @@ class ResolutionWait:
         self._began_here = False
 
     def is_open(self) -> bool:
-        """Report whether the effect may still be open. Otherwise the repeated step gets the outcome, or the error."""
+        """Report whether the effect may still be open.
+
+        Otherwise the repeated step gets the outcome, or the error.
+        """
         if not self._effect:
             return False
         own, (namespace, agent, name) = self._own, self._effect
@@ -56,9 +59,10 @@ class ResolutionWait:
 
     @property
     def needs_release(self) -> bool:
-        """Whether to release the claim now: the cluster refuses a resolution while the claim that began the effect lasts.
+        """Whether to release the claim now.
 
-        Other effects finish first, because a new claim would reject their results. The claim of
+        The cluster refuses a resolution while the claim that began the effect lasts. Other effects
+        finish first, because a new claim would reject their results. The claim of
         `hawser agent run` has no lease in this process, and cannot be released.
         """
         hold = self._own.hold

@@ -23,9 +23,9 @@ from .handle import Handle
 from .message import NO_MESSAGES, Messages, part_of
 
 MAX_LOADED = 1000  # states per response
-HASHERS = (
-    4  # large states that are hashed in parallel; hashing dominates the time, and releases the GIL
-)
+# The number of large states that are hashed in parallel. Hashing dominates the time, and releases
+# the GIL.
+HASHERS = 4
 LARGE = 256 << 10
 
 
@@ -85,10 +85,11 @@ def save_all(db: Connection, savings: Sequence[Saving]) -> list[Version]:
 def load_all(
     db: Connection, wanted: Sequence[tuple[str, int]], wait: float = 0
 ) -> Iterator[tuple[str, int, bytes]]:
-    """Yield the agent, version and state of each requested version, in order. Missing versions are omitted.
+    """Yield the agent, version and state of each requested version, in order.
 
-    Request the versions of one agent consecutively, oldest first: the node then computes and sends only deltas.
-    ``wait`` is the time that a node may take for a large state.
+    Missing versions are omitted. Request the versions of one agent consecutively, oldest first: the
+    node then computes and sends only deltas. ``wait`` is the time that a node may take for a large
+    state.
     """
     for i in range(0, len(wanted), MAX_LOADED):
         yield from _load_some(db, wanted[i : i + MAX_LOADED], wait)
@@ -108,26 +109,26 @@ def _load_some(
                 continue
             if error.retry == "never" or not done:
                 raise error
-            yield from _load_some(
-                db, wanted[done:], wait
-            )  # a new request backs off and tries other nodes if it is refused
+            # A new request backs off and tries other nodes if it is refused.
+            yield from _load_some(db, wanted[done:], wait)
             return
         if digest == head["sha256"]:
             yield head["agent"], head["version"], state
-        elif (
-            "delta" in head
-        ):  # the node does not verify deltas; for a whole state it looks for an intact copy
+        elif "delta" in head:
+            # The node does not verify deltas; for a whole state it looks for an intact copy.
             yield from _load_some(db, [(head["agent"], head["version"])], wait)
         else:
             raise Corrupt(
-                f"version {head['version']} of {head['agent']!r} does not match its SHA-256 checksum"
+                f"version {head['version']} of {head['agent']!r} does not "
+                "match its SHA-256 checksum"
             )
 
 
 def _parts(body: bytes, count: int) -> Iterator[tuple[Any, bytes]]:
-    """Yield the ``count`` headers in a response with their states. A header with a problem has an empty state.
+    """Yield the ``count`` headers in a response with their states.
 
-    A proxy can end an interrupted response normally, so the first missing part is yielded as a problem.
+    A header with a problem has an empty state. A proxy can end an interrupted response normally, so
+    the first missing part is yielded as a problem.
     """
     at, state = 0, b""
     for _ in range(count):

@@ -44,13 +44,14 @@ def encode_chunk(value: Any) -> bytes:
         raise Invalid("cannot stream bytes: decode them, or encode them as a base64 string")
     if len(data) > MAX_VALUE:
         raise TooLarge(
-            f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; stream it in parts"
+            f"the streamed value has {len(data)} bytes as JSON, but the limit is {MAX_VALUE}; "
+            "stream it in parts"
         )
     return data
 
 
 def well_formed(text: str) -> str:
-    """Return a text in which each surrogate pair is one character, and each lone surrogate is U+FFFD."""
+    """Join each surrogate pair into one character, and replace lone surrogates by U+FFFD."""
     if text.isascii() or not _SURROGATE.search(text):
         return text
     return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
@@ -63,7 +64,10 @@ class Halves:
         self._held = ""  # the high surrogate at the end of the previous string
 
     def feed(self, value: Any) -> Any:
-        """Return the value to stream. A high surrogate at the end of a string moves to the start of the next string."""
+        """Return the value to stream.
+
+        A high surrogate at the end of a string moves to the start of the next string.
+        """
         if not isinstance(value, str):
             return value
         text, self._held = self._held + value if self._held else value, ""
@@ -72,7 +76,7 @@ class Halves:
         return well_formed(text)
 
     def end(self) -> str:
-        """Return the text that remains at the end of the step: U+FFFD for a surrogate without its partner, or nothing."""
+        """Return the text left at the end of the step: U+FFFD for a lone surrogate, or nothing."""
         held, self._held = self._held, ""
         return well_formed(held)
 
@@ -90,7 +94,8 @@ def _step_name(key: str) -> str:
 class Output:
     """The chunks of one attempt of a step. An empty ``step`` means the agent's current turn.
 
-    With ``drops_if_full``, a full stream is no error: readers get a reset, and the attempt continues without its chunks.
+    With ``drops_if_full``, a full stream is no error: readers get a reset, and the attempt
+    continues without its chunks.
     """
 
     def __init__(
@@ -100,14 +105,20 @@ class Output:
         self.error: Exception | None = None
         """The reason why some chunks were not stored."""
         self.is_closed = False
-        """Whether the attempt is over. Later values are dropped, because they would reset the next attempt."""
+        """Whether the attempt is over.
+
+        Later values are dropped, because they would reset the next attempt.
+        """
         self.has_chunks = False
         self.drops_if_full = drops_if_full
         self.is_dropped = False
         """Whether the stream was full, so that readers have none of the attempt's chunks."""
 
     def add(self, data: bytes) -> None:
-        """Queue an encoded value without waiting. The value is dropped if an earlier value has failed."""
+        """Queue an encoded value without waiting.
+
+        The value is dropped if an earlier value has failed.
+        """
         self.writer._queue(self, VALUES, data)
 
     def check(self) -> None:
@@ -133,8 +144,8 @@ class _Item(NamedTuple):
 class StreamWriter:
     """Sends the chunks of one agent from a task of the scheduler, with one request in flight.
 
-    ``agent`` returns the handle whose fence the next request uses, and may block. A request is retried until that handle
-    loses its claim, or for ``linger`` seconds.
+    ``agent`` returns the handle whose fence the next request uses, and may block. A request is
+    retried until that handle loses its claim, or for ``linger`` seconds.
     """
 
     def __init__(self, agent: Callable[[], Handle], linger: float = math.inf) -> None:
@@ -144,9 +155,8 @@ class StreamWriter:
         self._lock = threading.Lock()  # guards the fields below
         self._items: collections.deque[_Item] = collections.deque()
         self._unsent = 0  # bytes
-        self._queued = self._done = (
-            0  # the numbers of items that were queued, and that were sent or have failed
-        )
+        # The numbers of items that were queued, and that were sent or have failed.
+        self._queued = self._done = 0
         self._urgent = 0  # the items up to this number are sent without a pause
         self._is_sending = False
         self._next_request = 0.0  # when the node's pause ends
@@ -185,7 +195,10 @@ class StreamWriter:
                 block(self.await_capacity())
 
     async def flush(self) -> None:
-        """Wait until all queued items are stored or have failed. :meth:`Output.check` raises the failures."""
+        """Wait until all queued items are stored or have failed.
+
+        :meth:`Output.check` raises the failures.
+        """
         with self._lock:
             self._urgent = target = self._queued
         if self._done < target:
@@ -214,7 +227,10 @@ class StreamWriter:
                 return
 
     async def _send_or_drop(self, batch: list[_Item]) -> None:
-        """Send a batch. If the stream is full, reset the attempts that continue without their chunks."""
+        """Send a batch.
+
+        If the stream is full, reset the attempts that continue without their chunks.
+        """
         try:
             await self._send(batch)
         except HawserError as error:
@@ -269,9 +285,8 @@ class StreamWriter:
                 if (isinstance(error, Fenced) or error.code == "wrong_generation") and (
                     hold := getattr(agent, "hold", None)
                 ):
-                    hold._lose(
-                        error.detail
-                    )  # the next attempt raises OwnershipLost, unless the agent is claimed again
+                    # The next attempt raises OwnershipLost, unless the agent is claimed again.
+                    hold._lose(error.detail)
                 elif error.retry == "never" or error.code == "unimplemented" or now() >= end:
                     raise
                 elif not has_warned:
@@ -288,7 +303,7 @@ class StreamWriter:
 
 
 def _is_discarded(item: _Item) -> bool:
-    """Report whether an item is not sent, because an earlier value of its attempt was not stored."""
+    """Report whether an item is dropped, because an earlier value of its attempt was lost."""
     if item.output.is_dropped:
         return item.kind != RESET
     return item.kind == VALUES and bool(item.output.error)

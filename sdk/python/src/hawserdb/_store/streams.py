@@ -24,9 +24,8 @@ from .handle import Handle
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-READ_TIMEOUT = (
-    45.0  # seconds after which a silent node is abandoned; nodes send a comment every 15 s
-)
+# Seconds after which a silent node is abandoned; nodes send a comment every 15 s.
+READ_TIMEOUT = 45.0
 RECONNECT_DELAY = 0.1  # seconds
 URL_TTL = 3600.0  # seconds
 MAX_URL_DAYS, MAX_STREAM_DAYS = 7, 30
@@ -38,9 +37,11 @@ class StreamEvent:
     """An event of an agent's output stream, as a :class:`StreamReader` yields it."""
 
     type: str
-    """``"chunk"`` has a value. ``"reset"`` discards the earlier chunks of its step, and ``"commit"`` completes a step.
+    """The kind of the event.
 
-    ``"expired"`` means that older events have expired, and ``"end"`` is the last event.
+    ``"chunk"`` has a value. ``"reset"`` discards the earlier chunks of its step, and ``"commit"``
+    completes a step. ``"expired"`` means that older events have expired, and ``"end"`` is the last
+    event.
     """
     id: str
     """Pass this id to ``follow_stream(after=...)`` to resume after the event."""
@@ -51,7 +52,10 @@ class StreamEvent:
     version: int = 0
     """The version that has committed a turn, or 0."""
     reason: str = ""
-    """Why the stream has ended: ``"finished"``, ``"cancelled"``, ``"failed"``, ``"deleted"`` or ``"closed"``."""
+    """Why the stream has ended.
+
+    It is ``"finished"``, ``"cancelled"``, ``"failed"``, ``"deleted"`` or ``"closed"``.
+    """
 
 
 @dataclass(frozen=True)
@@ -83,9 +87,10 @@ def sign(agent: Handle, ttl: float | datetime.timedelta) -> StreamURL:
 
 
 class StreamReader:
-    """An iterator that yields a stream's events up to its end. If a node fails, it continues at another node.
+    """An iterator that yields a stream's events up to its end.
 
-    A ``with`` block connects at its start, and closes the reader at its end.
+    If a node fails, it continues at another node. A ``with`` block connects at its start, and
+    closes the reader at its end.
     """
 
     def __init__(self, agent: Handle, after: str | None) -> None:
@@ -107,7 +112,10 @@ class StreamReader:
 
     @property
     def position(self) -> str:
-        """The id of the last event that has arrived. With ``after="now"``, a ``with`` block starts with the stream's last id."""
+        """The id of the last event that has arrived.
+
+        With ``after="now"``, a ``with`` block starts with the stream's last id.
+        """
         return self._after
 
     def close(self) -> None:
@@ -133,7 +141,10 @@ class StreamReader:
             await (self._read() if self._stream else self._connect())
 
     async def _connect(self) -> None:
-        """Connect with retries. For "now", also read the position from which the reader can resume."""
+        """Connect with retries.
+
+        For "now", also read the position from which the reader can resume.
+        """
         self._agent._db._transport.on_close(self.close)
         while not (self._closed or self._stream):
             query = {"after": self._after} if self._after else {}
@@ -150,9 +161,8 @@ class StreamReader:
                     return
                 raise
             self._stream = answer.stream
-            if (
-                self._closed or not answer.stream
-            ):  # the status 204 means that the position is the end
+            if self._closed or not answer.stream:
+                # The status 204 means that the position is the end.
                 self.close()
             while self._stream and self._after == NOW:
                 await self._read()
@@ -166,15 +176,13 @@ class StreamReader:
                     return
         except HawserError as error:
             self._disconnect()
-            if (
-                error.retry == "never" and not self._events
-            ):  # otherwise the next connection reports the error again
+            # If events are pending, the next connection reports the error again.
+            if error.retry == "never" and not self._events:
                 raise
         except (OSError, http.client.HTTPException, ValueError):
             self._disconnect()
-        except (
-            BaseException
-        ):  # a part of an event is lost, so the reader must resume from its position
+        except BaseException:
+            # A part of an event is lost, so the reader must resume from its position.
             self._disconnect()
             raise
         if not self._closed:

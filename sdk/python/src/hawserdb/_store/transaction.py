@@ -12,9 +12,10 @@ from .agent import Agent, Client
 
 
 class Transaction(MutableMapping[str, Any]):
-    """The states of agents by name, which are saved atomically at the end of a :meth:`Hawser.transaction` block.
+    """The states of agents by name, for a :meth:`Hawser.transaction` block.
 
-    Each agent is loaded on first access. The state of an agent that does not exist is None.
+    They are saved atomically at the end of the block. Each agent is loaded on first access. The
+    state of an agent that does not exist is None.
     """
 
     def __init__(self, db: Client) -> None:
@@ -40,7 +41,8 @@ class Transaction(MutableMapping[str, Any]):
             name: The name of the agent.
 
         Returns:
-            The state, or None if the agent does not exist. Changes to the state are saved at the end of the block.
+            The state, or None if the agent does not exist. Changes to the state are saved at the
+            end of the block.
         """
         return self[name]
 
@@ -63,7 +65,7 @@ class Transaction(MutableMapping[str, Any]):
         return len(self._agents)
 
     def _commit(self) -> None:
-        """Save all accessed states atomically, unless another writer has changed one of the agents since it was loaded."""
+        """Save all accessed states atomically, unless one has changed since it was loaded."""
         states = {
             agent: self._states[name]
             for name, agent in self._agents.items()

@@ -27,12 +27,10 @@ class TurnStream:
         self._output: Output | None = None  # the chunks since the last save
         self._effects: list[Output] = []
         self._halves = Halves()
-        self._outer_effect = (
-            current_effect.get()
-        )  # an effect that runs this whole agent; the turn's chunks do not belong to it
-        self._deferred: list[bytes] | None = (
-            None  # the values that were streamed during the save in flight
-        )
+        # An effect that runs this whole agent; the turn's chunks do not belong to it.
+        self._outer_effect = current_effect.get()
+        # The values that were streamed during the save in flight.
+        self._deferred: list[bytes] | None = None
         self._is_closed = False
         self.drops_if_full = False
         """Whether the turn continues without its chunks if the stream is full."""
@@ -56,9 +54,8 @@ class TurnStream:
                 if not effect.output:
                     effect.output = Output(writer, effect.name, drops_if_full=self.drops_if_full)
                     self._effects.append(effect.output)
-                effect.output.add(
-                    data
-                )  # raises no error, which would leave the effect's outcome unknown
+                # This raises no error, because an error would leave the effect's outcome unknown.
+                effect.output.add(data)
             elif self._deferred is not None:
                 self._deferred.append(data)
             else:
@@ -78,7 +75,10 @@ class TurnStream:
 
     @contextlib.contextmanager
     def saving(self) -> Iterator[None]:
-        """Defer the values that other threads and tasks stream during a save, because the next save must commit them."""
+        """Defer the values that other threads and tasks stream during a save.
+
+        The next save must commit them.
+        """
         with _creating:
             self._deferred = self._deferred or []
         try:
@@ -102,7 +102,7 @@ class TurnStream:
         self._output, self._effects = None, []
 
     def close(self) -> None:
-        """End the turn's text, and drop later values, which come from work that the step has left running."""
+        """End the turn's text, and drop later values from work that the step has left running."""
         with _creating:
             if (
                 not self._is_closed

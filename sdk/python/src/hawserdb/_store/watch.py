@@ -24,9 +24,8 @@ from .._transport.stream import Stream
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-READ_TIMEOUT = (
-    15.0  # seconds after which a silent node is abandoned; nodes send heartbeats more often
-)
+# Seconds after which a silent node is abandoned; nodes send heartbeats more often.
+READ_TIMEOUT = 15.0
 RECONNECT_DELAY = 0.05  # seconds before a reconnect
 
 
@@ -51,7 +50,10 @@ class Event:
 
 
 class Watch:
-    """An iterator that yields events until it or its client is closed. If a node fails, it continues at another node."""
+    """An iterator that yields events until it or its client is closed.
+
+    If a node fails, it continues at another node.
+    """
 
     def __init__(self, db: Connection, prefix: str, kinds: list[str], after: str | None) -> None:
         self._db, self._after = db, after or ""
@@ -98,7 +100,7 @@ class Watch:
         return self._events.popleft()
 
     async def _connect(self) -> None:
-        """Connect with retries, and read the cursor from which the watch can resume without missing events."""
+        """Connect with retries, and read the cursor from which the watch resumes without loss."""
         while not self._closed:
             headers = {"Last-Event-ID": self._after} if self._after else {}
             try:
@@ -134,9 +136,8 @@ class Watch:
                 raise
         except (OSError, http.client.HTTPException, ValueError):
             pass
-        except (
-            BaseException
-        ):  # the events that were read are lost, so the watch must resume from its cursor
+        except BaseException:
+            # The events that were read are lost, so the watch must resume from its cursor.
             self._disconnect()
             raise
         else:
@@ -145,7 +146,10 @@ class Watch:
         return False
 
     async def _read(self) -> None:
-        """Read events up to the next one with an id. They form one group, which shares that cursor."""
+        """Read events up to the next one with an id.
+
+        They form one group, which shares that cursor.
+        """
         events: list[dict[str, Any]] = []
         fields: dict[str, str] = {}
         while True:

@@ -3,8 +3,8 @@
 
 """Retries, timeouts, circuit breakers and limits for calls to models, tools and services.
 
-A call is a generator that yields the futures that it waits for, so that threads and asyncio share one
-implementation.
+A call is a generator that yields the futures that it waits for, so that threads and asyncio share
+one implementation.
 """
 
 from __future__ import annotations
@@ -30,12 +30,13 @@ T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
 Future = concurrent.futures.Future[Any] | asyncio.Future[Any]
 Work = Generator[tuple[Collection[Future], float], None, T]
-"""A generator that yields futures and a timeout. It is resumed when a future is done or the timeout expires."""
+"""A generator that yields futures and a timeout.
 
-FAILURES, OPEN_FOR = (
-    5,
-    3.0,
-)  # consecutive failures that open the breaker, and the seconds for which it stays open
+It is resumed when a future is done or the timeout expires.
+"""
+
+# Consecutive failures that open the breaker, and the seconds for which it stays open.
+FAILURES, OPEN_FOR = 5, 3.0
 MAX_BACKOFF_FACTOR = 3  # the backoff grows to this multiple of the first pause
 MAX_RETRY_AFTER = 60.0  # longest Retry-After that is honored, in seconds
 MAX_ABANDONED = 256  # threads of abandoned attempts that have not returned
@@ -52,7 +53,9 @@ BUGS = (
 
 
 class CallPolicy:
-    """A decorator that adds retries, a circuit breaker, a timeout and limits to the plain or async functions that call one target.
+    """A decorator that adds retries, a circuit breaker, a timeout and limits to functions.
+
+    Use one policy for the plain or async functions that call one target.
 
     >>> @CallPolicy("model", idempotent=True)
     ... def ask(question):
@@ -60,18 +63,21 @@ class CallPolicy:
     >>> ask("What is a hawser?")
     'a rope'
 
-    If the target keeps failing, a decorated function raises :class:`CallFailed`, after which :meth:`Hawser.run`
-    repeats the step. Permanent errors are raised unchanged: :class:`NotDone`, a status such as 401, a bug
-    such as a ``TypeError``, and an error whose attribute ``transient`` is False.
+    If the target keeps failing, a decorated function raises :class:`CallFailed`, after which
+    :meth:`Hawser.run` repeats the step. Permanent errors are raised unchanged: :class:`NotDone`, a
+    status such as 401, a bug such as a ``TypeError``, and an error whose attribute ``transient`` is
+    False.
 
     Args:
         target: The name of the called service.
-        idempotent: Whether a failed call may be repeated. Other calls are repeated only if the target reports
-            that nothing happened (408, 425, 429).
+        idempotent: Whether a failed call may be repeated. Other calls are repeated only if the
+            target reports that nothing happened (408, 425, 429).
         attempts: The maximum number of attempts per call.
-        pause: The approximate seconds before the first retry. The longest pause is three times as long.
-        timeout: The seconds after which an attempt fails. A coroutine is then cancelled, and a plain function
-            is abandoned on its thread. With None, a plain function runs on the caller's thread.
+        pause: The approximate seconds before the first retry. The longest pause is three times as
+            long.
+        timeout: The seconds after which an attempt fails. A coroutine is then cancelled, and a
+            plain function is abandoned on its thread. With None, a plain function runs on the
+            caller's thread.
         concurrent: The maximum number of attempts at a time. Further attempts wait.
         per_second: The maximum number of attempts that start per second. Further attempts wait.
 
@@ -119,7 +125,10 @@ class CallPolicy:
         self._abandoned: set[Future] = set()
 
     def __call__(self, function: F) -> F:
-        """Return the function under this policy. All functions of one policy share its breaker and its limits."""
+        """Return the function under this policy.
+
+        All functions of one policy share its breaker and its limits.
+        """
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(
                 "a call policy cannot retry a generator; read the whole stream inside the function"
@@ -149,13 +158,19 @@ class CallPolicy:
         )
 
     def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
-        """Make a call. If its attempts have a timeout, suspend hang detection for the calling step."""
+        """Make a call.
+
+        If its attempts have a timeout, suspend hang detection for the calling step.
+        """
         pulse = _hang.current.get()
         with pulse.waiting() if pulse and self._timeout < math.inf else contextlib.nullcontext():
             return (yield from self._repeat(attempt))
 
     def _repeat(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
-        """Run attempts until one succeeds or no retry is allowed. Each attempt receives its deadline."""
+        """Run attempts until one succeeds or no retry is allowed.
+
+        Each attempt receives its deadline.
+        """
         attempts, last = 0, None
         while True:
             is_trial = yield from self._enter(attempts, last)
@@ -189,7 +204,7 @@ class CallPolicy:
         return error
 
     def _enter(self, attempts: int, last: Exception | None) -> Work[bool]:
-        """Wait until the limits allow an attempt, and report whether it is the trial of an open breaker."""
+        """Wait until the limits allow an attempt; report whether it tests an open breaker."""
         while True:
             with self._lock:
                 now, is_open = time.monotonic(), self._failures >= FAILURES
@@ -210,7 +225,10 @@ class CallPolicy:
             yield (), delay
 
     def _leave(self, is_trial: bool, is_healthy: bool | None) -> None:
-        """Release an attempt's slot, and update the breaker. ``is_healthy`` is None for a cancelled attempt."""
+        """Release an attempt's slot, and update the breaker.
+
+        ``is_healthy`` is None for a cancelled attempt.
+        """
         with self._lock:
             self._running -= 1
             self._is_trying &= not is_trial
@@ -236,10 +254,12 @@ class CallPolicy:
         return remaining
 
     def _abandon(self, future: Future) -> None:
-        """Cancel an unfinished attempt. A thread cannot be cancelled, so it is counted as abandoned."""
-        future.add_done_callback(
-            lambda done: done.cancelled() or done.exception()
-        )  # the outcome is no longer needed
+        """Cancel an unfinished attempt.
+
+        A thread cannot be cancelled, so it is counted as abandoned.
+        """
+        # The outcome is no longer needed.
+        future.add_done_callback(lambda done: done.cancelled() or done.exception())
         if not future.cancel() and not future.done():
             with self._lock:
                 self._abandoned.add(future)
@@ -259,7 +279,8 @@ def result_of(future: Future) -> Any:
     if inspect.isawaitable(result):
         getattr(result, "close", lambda: None)()
         raise TypeError(
-            "the function returned an awaitable; define it with async def, and await the call inside it"
+            "the function returned an awaitable; "
+            "define it with async def, and await the call inside it"
         )
     if field(result, "raise_for_status") and field(result, "status_code") in BUSY:
         raise _BusyAnswer(result)

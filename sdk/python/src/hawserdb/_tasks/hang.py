@@ -27,25 +27,29 @@ current: contextvars.ContextVar[HangDetector | None] = contextvars.ContextVar(
 class HangDetector:
     """Tracks the progress of one agent's steps in this process.
 
-    A silence is a period without progress. ``limit`` is the maximum silence in seconds. If it is None, the limit
-    adapts to the agent's earlier silences.
+    A silence is a period without progress. ``limit`` is the maximum silence in seconds. If it is
+    None, the limit adapts to the agent's earlier silences.
     """
 
     def __init__(self, limit: float | None = None) -> None:
         self.silence: tuple[float, float] | None = None
-        """The time of the last progress, and the time at which the step counts as hung. None while no progress is expected."""
+        """The time of the last progress, and the time at which the step counts as hung.
+
+        None while no progress is expected.
+        """
         self.changed: Callable[[], object] = lambda: None
         """Called when the hang deadline has moved by more than a second."""
         self.is_owner: Callable[[], bool] = lambda: True
-        """Reports whether the claim is still held. A silence that ends after its loss does not raise the limit."""
+        """Reports whether the claim is still held.
+
+        A silence that ends after its loss does not raise the limit.
+        """
         self._limit = limit
         self._longest = 0.0
-        self._longest_effect = (
-            0.0  # a silence during an effect does not raise the limit outside of effects
-        )
-        self._was_in_effect = (
-            False  # whether an effect was in flight when the current silence began
-        )
+        # A silence during an effect does not raise the limit outside of effects.
+        self._longest_effect = 0.0
+        # Whether an effect was in flight when the current silence began.
+        self._was_in_effect = False
         self._long_limit = LONG_SILENCE
         self._warmup_steps = 1
         self._failed_claims = 0  # claims by this process since its last completed step
@@ -56,7 +60,11 @@ class HangDetector:
         self._effects: list[None] = []
 
     def own(self, epoch: int, saved_under: int) -> None:
-        """Start a claim. The long limit doubles for each claim that ended without a save, or here without a completed step."""
+        """Start a claim.
+
+        The long limit doubles for each claim that ended without a save, and for each claim of this
+        process that ended without a completed step.
+        """
         self._long_limit = LONG_SILENCE * 2 ** min(
             max(epoch - saved_under - 1, self._failed_claims), MAX_DOUBLINGS
         )
@@ -88,9 +96,8 @@ class HangDetector:
                 self._longest = max(self._longest, at - before[0])
         self._announced = announced or 0
         phase = None
-        while phase != (
-            latest := self._phase()
-        ):  # another thread may begin or end an effect meanwhile
+        # Another thread may begin or end an effect meanwhile.
+        while phase != (latest := self._phase()):
             phase = is_watched, self._was_in_effect = latest
             due = at + max(self._allowed(), self._announced) if is_watched else math.inf
             self.silence = (at, due) if due < math.inf else None
@@ -122,7 +129,7 @@ class HangDetector:
         return bool(self._effects)
 
     def touch(self) -> None:
-        """Record progress that the package has observed, and keep the limit that the step has announced."""
+        """Record progress that the package has observed, and keep the step's announced limit."""
         self.progress(self._announced)
 
     def report(self) -> tuple[float, float] | None:
@@ -136,7 +143,10 @@ class HangDetector:
         return self._during(self._waits)
 
     def in_effect(self) -> contextlib.AbstractContextManager[None]:
-        """Use the long limit during a block, because a takeover would repeat the effect or leave its outcome unknown."""
+        """Use the long limit during a block.
+
+        A takeover would repeat the effect, or leave its outcome unknown.
+        """
         return self._during(self._effects)
 
     @contextlib.contextmanager

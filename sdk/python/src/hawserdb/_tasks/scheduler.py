@@ -1,10 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs the work of the asyncio API on bounded thread pools. The module _tasks.waits describes the coroutines that it runs.
+"""Runs the work of the asyncio API on bounded thread pools.
 
-No work runs on the program's event loop. A blocked loop therefore stops only the program's own steps, and hang
-detection notices that.
+The module _tasks.waits describes the coroutines that it runs. No work runs on the program's event
+loop. A blocked loop therefore stops only the program's own steps, and hang detection notices that.
 """
 
 from __future__ import annotations
@@ -36,9 +36,8 @@ class Pool:
 
     def __init__(self) -> None:
         self._jobs: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
-        self._lock = (
-            threading.Lock()
-        )  # guards the counters, which exclude the threads that are inside blocking()
+        # Guards the counters, which exclude the threads that are inside blocking().
+        self._lock = threading.Lock()
         self._threads = self._unfinished = 0
 
     def submit(self, job: Callable[[], object]) -> None:
@@ -56,9 +55,8 @@ class Pool:
             self._threads += 1
         try:
             threading.Thread(target=self._work, name="hawserdb", daemon=True).start()
-        except (
-            RuntimeError
-        ):  # the process has reached its thread limit, so the existing threads must do the job
+        except RuntimeError:
+            # The process has reached its thread limit, so the existing threads must do the job.
             with self._lock:
                 self._threads -= 1
                 if not self._threads and jobs > 0:
@@ -78,7 +76,7 @@ class Pool:
 
 @contextlib.contextmanager
 def blocking() -> Iterator[None]:
-    """Let the pool replace the current thread during a block that may take long, such as a call of a user's function.
+    """Let the pool replace the current thread during a slow block, such as a user's function.
 
     The block must not contain an ``await``.
     """
@@ -94,14 +92,16 @@ def blocking() -> Iterator[None]:
 
 
 class Scheduler:
-    """The threads of one process. Tasks have their own pool, so that slow short calls cannot delay a runner."""
+    """The threads of one process.
+
+    Tasks have their own pool, so that slow short calls cannot delay a runner.
+    """
 
     def __init__(self) -> None:
         self.calls, self.tasks = Pool(), Pool()
         self._lock = threading.Lock()
-        self._loop: asyncio.AbstractEventLoop | None = (
-            None  # watches the sockets and timeouts of all waits
-        )
+        # Watches the sockets and timeouts of all waits.
+        self._loop: asyncio.AbstractEventLoop | None = None
 
     def after(self, wait: Wait, job: Callable[[], object]) -> None:
         """Run a job in the pool of tasks when a wait has ended."""
@@ -138,7 +138,8 @@ class Scheduler:
         wait.on_end(finish)
 
 
-# A forked process keeps the entry of its parent, because closing that event loop would change the parent's epoll set.
+# A forked process keeps the entry of its parent, because closing that event loop would change the
+# parent's epoll set.
 _schedulers: dict[int, Scheduler] = {}
 
 
@@ -193,7 +194,10 @@ class Task(Generic[T]):
 def spawn(
     coroutine: Coroutine[Any, Any, T], name: str, *, is_scheduled: bool
 ) -> concurrent.futures.Future[T]:
-    """Start a coroutine in a copy of the caller's context: as a task if ``is_scheduled``, or else on a new thread."""
+    """Start a coroutine in a copy of the caller's context.
+
+    It runs as a task if ``is_scheduled``, and otherwise on a new thread.
+    """
     if is_scheduled:
         return Task(coroutine).outcome
     outcome: concurrent.futures.Future[T] = concurrent.futures.Future()

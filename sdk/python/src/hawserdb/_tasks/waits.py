@@ -3,9 +3,10 @@
 
 """Waits that the synchronous API and the asyncio API share.
 
-Code that can wait for long is written once, as a coroutine that awaits only the waits of this module, and never
-asyncio. It makes short calls in the ordinary, blocking way. :func:`block` runs such a coroutine on the caller's
-thread. The module _tasks.scheduler runs it on a thread pool, where it occupies no thread while it waits.
+Code that can wait for long is written once, as a coroutine that awaits only the waits of this
+module, and never asyncio. It makes short calls in the ordinary, blocking way. :func:`block` runs
+such a coroutine on the caller's thread. The module _tasks.scheduler runs it on a thread pool, where
+it occupies no thread while it waits.
 
 A coroutine can resume on another thread, so it must not hold a lock across an ``await``.
 """
@@ -28,7 +29,7 @@ T = TypeVar("T")
 
 
 class Wait:
-    """Suspends a coroutine until :meth:`end` is called, ``timeout`` has passed, or ``sock`` is readable.
+    """Suspends a coroutine until :meth:`end`, the ``timeout``, or data on ``sock``.
 
     Pass a socket only if :func:`can_suspend` reports true.
     """
@@ -76,7 +77,7 @@ class Notifier:
             wait.end()
 
     async def wait_for(self, condition: Callable[[], object], timeout: float = math.inf) -> bool:
-        """Wait until a condition holds or the timeout has passed, and report whether the condition holds."""
+        """Wait for a condition or the timeout, and report whether the condition holds."""
         end = time.monotonic() + timeout
         while True:
             wait = Wait(end - time.monotonic())
@@ -102,7 +103,7 @@ class Flag(Notifier):
         self.notify()
 
     async def wait(self, timeout: float) -> bool:
-        """Wait until the flag is set or the timeout has passed, and report whether the flag is set."""
+        """Wait for the flag or the timeout, and report whether the flag is set."""
         return await self.wait_for(lambda: self.is_set, timeout)
 
 
@@ -114,7 +115,10 @@ class Pending:
 
 
 async def resolve(result: Any) -> Any:
-    """Return the result of a user's function. If it is :class:`Pending`, wait for the real result."""
+    """Return the result of a user's function.
+
+    If it is :class:`Pending`, wait for the real result.
+    """
     if not isinstance(result, Pending):
         return result
     wait = Wait()
@@ -125,7 +129,10 @@ async def resolve(result: Any) -> Any:
 
 @types.coroutine
 def can_suspend() -> Generator[None, bool | None, bool]:
-    """Report whether the scheduler runs the caller. Otherwise the caller owns its thread, and may block it."""
+    """Report whether the scheduler runs the caller.
+
+    Otherwise the caller owns its thread, and may block it.
+    """
     return bool((yield))
 
 

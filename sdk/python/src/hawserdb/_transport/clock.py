@@ -17,9 +17,8 @@ from collections.abc import Callable
 from .._base.errors import HawserError
 from .._base.monotonic import now
 
-TEST_CLOCK = (
-    "test-clock"  # the response header of a node with a test clock: its time in ms since 1970
-)
+# The response header of a node with a test clock: its time in ms since 1970.
+TEST_CLOCK = "test-clock"
 RESOLUTION = 0.001  # seconds; nodes truncate the times that they report
 READ_TIMEOUT = 5.0  # seconds for one read of a test clock
 POLL = 0.2  # seconds between two reads of a test clock during a wait
@@ -42,18 +41,18 @@ if hasattr(os, "register_at_fork"):  # a thread of the parent may have held the 
 class ClusterClock:
     """Returns the cluster's time in seconds since 1970, without a request. Any thread may use it.
 
-    The responses to claims report the time, and the monotonic clock extrapolates it. Before the first report, the
-    host's clock is used. A test clock can jump at any moment, so its node reports the time in every response, and
-    :meth:`read` and :meth:`poll` make requests. With any other node they make none.
+    The responses to claims report the time, and the monotonic clock extrapolates it. Before the
+    first report, the host's clock is used. A test clock can jump at any moment, so its node reports
+    the time in every response, and :meth:`read` and :meth:`poll` make requests. With any other node
+    they make none.
     """
 
     def __init__(self, call: Callable[[float], object]) -> None:
         self.is_test = False
         """Whether the node that responded last has a test clock."""
         self._call = weakref.WeakMethod(call)  # a method of the transport, which owns the clock
-        self._estimate: tuple[float, float] | None = (
-            None  # the cluster's time minus now(), and when a report last raised it
-        )
+        # The cluster's time minus now(), and when a report last raised it.
+        self._estimate: tuple[float, float] | None = None
         self._poll_at = -math.inf
         self._is_skewed = False
 
@@ -63,9 +62,10 @@ class ClusterClock:
         return estimate[0] + now() if estimate else time.time()
 
     def observe(self, time_ms: float | None, since: float) -> None:
-        """Correct the estimate with a time that a node has read after the local time ``since``. Ignore None and 0.
+        """Correct the estimate with a time that a node has read after the local time ``since``.
 
-        An estimate that agrees with the report stays, so a correct host's clock is not disturbed by a slow response.
+        Ignore None and 0. An estimate that agrees with the report stays, so a correct host's clock
+        is not disturbed by a slow response.
         """
         if not time_ms:
             return
@@ -74,39 +74,47 @@ class ClusterClock:
             offset, raised_at = self._estimate or (time.time() - local, -math.inf)
             if offset < time_ms / 1000 - local:
                 offset, raised_at = time_ms / 1000 - local, local
-            elif (
-                raised_at <= since
-            ):  # otherwise this report may be from before a jump that another report has shown
+            # A report that began earlier may precede a jump that another report has shown.
+            elif raised_at <= since:
                 offset = min(offset, time_ms / 1000 + RESOLUTION - since)
             self._estimate = offset, raised_at
             skew = offset + local - time.time()
             was_skewed, self._is_skewed = self._is_skewed, abs(skew) > MAX_SKEW and not self.is_test
         if self._is_skewed and not was_skewed:
             log.warning(
-                "the cluster's time is %.0f s %s this host's clock; deadlines follow the cluster's time, so check both clocks",
+                "the cluster's time is %.0f s %s this host's clock; "
+                "deadlines follow the cluster's time, so check both clocks",
                 abs(skew),
                 "ahead of" if skew > 0 else "behind",
             )
 
     def observe_header(self, value: str | None, since: float) -> None:
-        """Handle the header Test-Clock of a node's successful response. ``value`` is None if the header is missing."""
+        """Handle the header Test-Clock of a node's successful response.
+
+        ``value`` is None if the header is missing.
+        """
         self.is_test = value is not None and value.isdecimal()
         if value and self.is_test:
             self.observe(int(value), since)
 
     def read(self) -> float:
-        """Return the time, including every jump of a test clock so far. If the node is down, return the estimate."""
+        """Return the time, including every jump of a test clock so far.
+
+        If the node is down, return the estimate.
+        """
         if self.is_test and (call := self._call()):
             with contextlib.suppress(HawserError):
                 call(READ_TIMEOUT)
         return self()
 
     def poll(self) -> None:
-        """Read a test clock in the background, unless that was done just now. A wait calls it regularly to notice a jump."""
+        """Read a test clock in the background, unless that was done just now.
+
+        A wait calls it regularly to notice a jump.
+        """
         if self.is_test and now() >= self._poll_at:
-            self._poll_at = (
-                now() + 2 * READ_TIMEOUT
-            )  # a time and not a flag, because the thread does not survive a fork
+            # This is a time and not a flag, because the thread does not survive a fork.
+            self._poll_at = now() + 2 * READ_TIMEOUT
             threading.Thread(
                 target=self._poll, args=[now()], name="hawserdb clock", daemon=True
             ).start()

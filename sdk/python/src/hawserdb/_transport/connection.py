@@ -19,9 +19,8 @@ class Connection(Protocol):
     _transport: Transport
     _clock: ClusterClock
     _stream_ttl_ms: int
-    _given: dict[
-        str | None, str | None
-    ]  # the fence that "hawser agent run" has passed to this process, by agent
+    # The fence that "hawser agent run" has passed to this process, by agent.
+    _given: dict[str | None, str | None]
 
     @property
     def instance(self) -> str:

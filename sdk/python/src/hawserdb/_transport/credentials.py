@@ -38,7 +38,10 @@ class FileCache:
         return [(info.st_mtime_ns, info.st_size, info.st_ino) for info in stats]
 
     def get(self) -> Any:
-        """Return the current value. While the files are unreadable or invalid, as during a rotation, return the previous value."""
+        """Return the current value.
+
+        While the files are unreadable or invalid, as during a rotation, return the previous value.
+        """
         with self._lock:
             if self._files and time.monotonic() - self._checked_at >= RELOAD_INTERVAL:
                 self._checked_at = time.monotonic()
@@ -64,7 +67,8 @@ class Credentials:
     ) -> None:
         if bool(cert) != bool(key):
             raise Invalid(
-                "a client certificate and its key must be set together; if one file contains both, set it for both"
+                "a client certificate and its key must be set together; "
+                "if one file contains both, set it for both"
             )
         self._token = parse_token(token or "", "the token argument or $HAWSER_TOKEN")
         self._token_file = None if self._token else token_file
@@ -78,7 +82,10 @@ class Credentials:
         self._settings: tuple[float, dict[str, str | None]] = (-RELOAD_INTERVAL, {})
 
     def settings(self) -> dict[str, str | None]:
-        """Return the arguments that recreate these credentials in another process, whose working directory may differ."""
+        """Return the arguments that recreate these credentials in another process.
+
+        That process may have another working directory.
+        """
         if time.monotonic() - self._settings[0] >= RELOAD_INTERVAL:
             files = {
                 "token_file": self._token_file,
@@ -92,7 +99,8 @@ class Credentials:
                 if paths["token_file"]
                 else self.headers().get("Authorization", "").removeprefix("Bearer ")
             )
-            # A missing TLS file must cause an error in the other process, and not a fallback to the default certificates.
+            # A missing TLS file must cause an error in the other process, and not a fallback to the
+            # default certificates.
             paths |= {
                 name: os.devnull
                 for name in ("ca", "cert", "key")
@@ -114,7 +122,8 @@ class Credentials:
             token = parse_token(decode(data), self._token_file)
             if not token or len(data) > MAX_TOKEN_FILE:
                 raise Invalid(
-                    f"{self._token_file} must contain exactly one token, but it is empty or larger than 16 KiB"
+                    f"{self._token_file} must contain exactly one token, "
+                    "but it is empty or larger than 16 KiB"
                 )
         return {"Authorization": f"Bearer {token}"} if token else {}
 
@@ -140,7 +149,7 @@ class Credentials:
 
 
 def _shared_path(file: str | None) -> str | None:
-    """Return the path under which another process can open a file, or None if the file is missing or is a pipe."""
+    """Return the path of a file for another process, or None if it is missing or is a pipe."""
     with contextlib.suppress(OSError):
         if file and (path := Path(file).expanduser().absolute()).is_file():
             return (
@@ -154,9 +163,9 @@ def _shared_path(file: str | None) -> str | None:
 def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | None]:
     """Return a function that looks up a setting in the environment and in a context.
 
-    An explicitly named context overrides the environment. The default context has lower priority than the
-    environment, and applies only if no address is given elsewhere, so that a token is never sent to the wrong
-    cluster.
+    An explicitly named context overrides the environment. The default context has lower priority
+    than the environment, and applies only if no address is given elsewhere, so that a token is
+    never sent to the wrong cluster.
     """
     name = name or variable("HAWSER_CONTEXT")
     is_named = bool(name)
@@ -168,7 +177,8 @@ def environment(name: str | None, *, has_url: bool) -> Callable[[str], str | Non
     if context is None:
         if name:
             raise Invalid(
-                f'context {name!r} does not exist in {path}; "hawser context list" shows the contexts'
+                f"context {name!r} does not exist in {path}; "
+                '"hawser context list" shows the contexts'
             )
         return variable
     if not context.get("url"):
@@ -194,7 +204,8 @@ def _read() -> tuple[Path, dict[str, Any]]:
     try:
         if os.name != "nt" and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
             raise Invalid(
-                f"{path} is writable by other users, who could redirect you to another cluster; chmod 0600 it"
+                f"{path} is writable by other users, who could redirect you to another cluster; "
+                "chmod 0600 it"
             )
         data = path.read_bytes()
         text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
@@ -207,9 +218,8 @@ def _read() -> tuple[Path, dict[str, Any]]:
         problem = str(error)
     else:
         return path, file if isinstance(file, dict) else {}
-    raise Invalid(
-        f"{path}: {problem}"
-    )  # without a cause, because decoding errors contain the whole file
+    # The error has no cause, because decoding errors contain the whole file.
+    raise Invalid(f"{path}: {problem}")
 
 
 def _reject_duplicate_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

@@ -19,10 +19,11 @@ from .._tasks.waits import Wait, can_suspend
 from .credentials import Credentials
 
 DEFAULT_URL = "http://127.0.0.1:7480"
-IDLE_TIMEOUT = (
-    30.0  # seconds that an idle connection is kept; nodes close idle connections after 60
-)
-MAX_IDLE = 128  # idle connections to one node, so that a burst of calls does not keep the process at its open-file limit
+# Seconds that an idle connection is kept; nodes close idle connections after 60.
+IDLE_TIMEOUT = 30.0
+# The max number of idle connections to one node, so that a burst of calls does not keep the process
+# at its open-file limit.
+MAX_IDLE = 128
 RECEIVE_SIZE = 64 << 10  # bytes per read from a socket
 
 Guard = Callable[[socket.socket], contextlib.AbstractContextManager[object]]
@@ -41,7 +42,8 @@ class Endpoint:
             or parts.query
         ):
             raise Invalid(
-                f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder such as file:agents.hawser"
+                f"{url!r} is neither a node address such as {DEFAULT_URL} nor a folder "
+                "such as file:agents.hawser"
             )
         self.url = f"{parts.scheme}://{parts.netloc}"
         self._tls = credentials if parts.scheme == "https" else None
@@ -67,7 +69,10 @@ class Endpoint:
         self._idle: collections.deque[tuple[float, socket.socket]] = collections.deque()
 
     def acquire(self, timeout: float, guard: Guard | None = None) -> socket.socket:
-        """Return a connection for exclusive use, or open one within ``timeout``. A forked process opens its own connections."""
+        """Return a connection for exclusive use, or open one within ``timeout``.
+
+        A forked process opens its own connections.
+        """
         if self._pid != os.getpid():
             self._close_idle()
             self._reset()
@@ -121,7 +126,7 @@ class Endpoint:
         raise error
 
     def release(self, sock: socket.socket, generation: int) -> None:
-        """Put a connection into the pool, or close it if it was acquired in an earlier ``generation``.
+        """Put a connection into the pool, or close it if it is from an earlier ``generation``.
 
         Also close the oldest connection if it has expired or the pool is full.
         """
@@ -135,9 +140,8 @@ class Endpoint:
                 self._idle.popleft()[1].close()
         except IndexError:  # other threads have emptied the pool
             pass
-        if (
-            self._is_retired or generation != self.generation
-        ):  # another thread may have called close since the check above
+        if self._is_retired or generation != self.generation:
+            # Another thread may have called close since the check above.
             self._close_idle()
 
     def close(self) -> None:
@@ -163,7 +167,10 @@ def shut_down(sock: socket.socket, how: int = socket.SHUT_RDWR) -> None:
 
 
 async def receive(sock: socket.socket, timeout: float) -> bytes:
-    """Return the next bytes of a connection, or no bytes at its end. ``timeout`` must be the socket's timeout."""
+    """Return the next bytes of a connection, or no bytes at its end.
+
+    ``timeout`` must be the socket's timeout.
+    """
     if not await can_suspend():
         return sock.recv(RECEIVE_SIZE)
     end = time.monotonic() + timeout

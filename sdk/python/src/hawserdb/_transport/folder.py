@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Attaches to the node of a ``file:`` URL. The Go package internal/folder describes the protocol."""
+"""Attaches to the node of a ``file:`` URL.
+
+The Go package internal/folder describes the protocol.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,8 @@ from typing import Any
 
 from .._base.errors import HawserError, Invalid, Unavailable, from_problem
 
-FOLDER_URL = re.compile(
-    r"""(?i)[\s\ufeff]*["']?file:(?!\d+/?(,|$))"""
-)  # file:7480 is a port of a host named "file"
+# file:7480 is a port of a host named "file".
+FOLDER_URL = re.compile(r"""(?i)[\s\ufeff]*["']?file:(?!\d+/?(,|$))""")
 HANDSHAKE_TIMEOUT = 10.0  # seconds
 ATTACH_TIMEOUT = 150.0  # seconds; the command has a shorter timeout of its own
 MAX_ATTACHES = 3  # attempts to reach a node that exits right after each attach
@@ -37,7 +39,10 @@ class Node:
     """The running node of a folder. The node keeps running while this object exists."""
 
     def __init__(self, info: Mapping[str, Any]) -> None:
-        """Connect to the node that the attach command has described. Raise OSError if the node has exited."""
+        """Connect to the node that the attach command has described.
+
+        Raise OSError if the node has exited.
+        """
         self.url: str = info["url"]
         self.token: str = info["token"]
         self.key: str = info["key"]  # differs for each start of a node
@@ -72,7 +77,10 @@ class Node:
 
 
 class _Nodes:
-    """The nodes that this process keeps running, by URL and working directory. A forked process shares them."""
+    """The nodes that this process keeps running, by URL and working directory.
+
+    A forked process shares them.
+    """
 
     def __init__(self) -> None:
         self.running: dict[tuple[str, str], Node] = {}
@@ -103,9 +111,8 @@ class Folder:
             with contextlib.suppress(OSError):  # an absolute URL needs no working directory
                 base = str(Path.cwd())
         self.url, self._base, self._program = url, base, program
-        self._existing = (
-            existing  # a folder that disappears while it is in use is not created again
-        )
+        # A folder that disappears while it is in use is not created again.
+        self._existing = existing
         self._node: Node | None = None
 
     def settings(self) -> dict[str, Any]:
@@ -134,9 +141,8 @@ class Folder:
 
     def _find_program(self) -> str:
         if not self._program:
-            from .._base.program import (
-                find_program,
-            )  # its imports are slow, and most programs need no folder
+            # The import is slow, and most programs need no folder.
+            from .._base.program import find_program
 
             try:
                 found = find_program()

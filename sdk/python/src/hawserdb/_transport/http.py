@@ -40,23 +40,19 @@ from .stream import Stream
 from .transfer import CHUNK_SIZE, Transfer
 
 FIRST_ATTEMPT = 2.0  # timeout of the first attempt in seconds, if there are other endpoints to try
-BYTES_PER_SECOND = (
-    10e6  # throughput of a slow node; determines how long the transfer of a large state may stall
-)
+# Throughput of a slow node; determines how long the transfer of a large state may stall.
+BYTES_PER_SECOND = 10e6
 MIN_BACKOFF, MAX_BACKOFF = 0.05, 1.0
-OVERRUN = 0.25  # an attempt that overruns its timeout by this many seconds shows that this process was paused
-_NAME_MISMATCH = (
-    62,
-    64,
-)  # OpenSSL's codes for a certificate that lacks the host name or IP address
-HANG_UP_TIMEOUT = (
-    1.0  # seconds for which an interrupted call waits for a response that may be on its way
-)
+# An attempt that overruns its timeout by this many seconds shows that this process was paused.
+OVERRUN = 0.25
+# OpenSSL's codes for a certificate that lacks the host name or IP address.
+_NAME_MISMATCH = (62, 64)
+# Seconds for which an interrupted call waits for a response that may be on its way.
+HANG_UP_TIMEOUT = 1.0
 _SAVES = ("state/", "append/", "save-")  # the routes of saves begin like this
 _UNGUARDED = contextlib.nullcontext()
-_PLAIN_FIELD = re.compile(
-    r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*"
-)  # a query parameter that needs no escaping
+# A query parameter that needs no escaping.
+_PLAIN_FIELD = re.compile(r"[A-Za-z0-9_.~-]*=[A-Za-z0-9_.~-]*")
 _PLAIN_PATH = re.compile(r"[A-Za-z0-9_.~/-]*")
 
 
@@ -66,9 +62,8 @@ class Answer:
 
     status: int
     _lines: Sequence[str]
-    _fields: Mapping[
-        str, str
-    ]  # the headers by their names in lower case; much cheaper to read than ``headers``
+    # The headers by their names in lower case; much cheaper to read than ``headers``.
+    _fields: Mapping[str, str]
     body: bytes
     stream: Stream | None = None
 
@@ -94,13 +89,15 @@ class Interrupt:
         """When the last attempt of the call began."""
 
     def fire(self) -> None:
-        """End or prevent the call. The call still returns a response that the node had already sent."""
+        """End or prevent the call.
+
+        The call still returns a response that the node had already sent.
+        """
         if not self.fired.is_set():
             self.fired.set()
             self._changed.notify()
-            if self._shut_down(
-                socket.SHUT_WR
-            ):  # the node cancels a request when its sender hangs up
+            if self._shut_down(socket.SHUT_WR):
+                # The node cancels a request when its sender hangs up.
                 timer = threading.Timer(HANG_UP_TIMEOUT, self._shut_down, [socket.SHUT_RDWR])
                 timer.daemon = True
                 timer.start()
@@ -112,7 +109,7 @@ class Interrupt:
         self._shut_down(socket.SHUT_RDWR)
 
     async def wait(self, seconds: float) -> bool:
-        """Wait until the interrupt has fired or some seconds have passed, and report whether it has fired."""
+        """Wait for the interrupt or for some seconds, and report whether it has fired."""
         return await self._changed.wait_for(self.fired.is_set, seconds)
 
     @contextlib.contextmanager
@@ -147,7 +144,7 @@ class Transport:
         folder: Folder | None = None,
         cluster: str = "",
     ) -> None:
-        """With a folder, ``urls`` is empty, and the folder's node provides the only endpoint and the token."""
+        """With a folder, ``urls`` is empty: its node provides the only endpoint and the token."""
         self._endpoints = [
             Endpoint(url.strip(), credentials) for url in urls.split(",") if url.strip()
         ]
@@ -165,19 +162,20 @@ class Transport:
         self._leader = _leader.Leader()
         self._has_response = False  # whether any endpoint has ever sent an HTTP response
         self._closes = 0  # the number of calls of close
-        self._readers: dict[
-            weakref.WeakMethod[Callable[[], None]], int
-        ] = {}  # their close methods, and their process ids
+        # The close method of each reader, and the id of the process that created it.
+        self._readers: dict[weakref.WeakMethod[Callable[[], None]], int] = {}
         self.clock = ClusterClock(self._read_clock)
         weakref.finalize(self, _retire, self._endpoints)
 
     def close(self) -> None:
-        """End the watches and stream readers, close the idle connections, and stop keeping a folder's node running."""
+        """End the watches and stream readers, and close the idle connections.
+
+        The transport also stops keeping a folder's node running.
+        """
         self._closes += 1
         for method, pid in self._readers.copy().items():
-            if pid == os.getpid() and (
-                close := method()
-            ):  # a forked child shares the connection with its parent
+            if pid == os.getpid() and (close := method()):
+                # A forked child shares the connection with its parent.
                 close()
         self._disconnect()
 
@@ -209,7 +207,7 @@ class Transport:
         )
 
     def settings(self) -> dict[str, Any]:
-        """Return the settings that another process needs to call the same nodes with the same credentials."""
+        """Return the settings with which another process calls these nodes as this client does."""
         if self._folder:
             return {
                 "urls": "",
@@ -240,13 +238,14 @@ class Transport:
     ) -> Answer:
         """Send a request, and return the node's response or raise its error.
 
-        ``wait`` is the time for which the node may hold the request. ``write`` means that the request has an
-        Idempotency-Key: its retries are counted in a header, and a lost response is an unknown outcome. ``attempt``
-        is the time after which another endpoint is tried. A nonzero ``stream`` leaves the body unread, and is the
-        timeout of each read by the caller. An interrupted call without a response raises the error of its last attempt.
+        ``wait`` is the time for which the node may hold the request. ``write`` means that the
+        request has an Idempotency-Key: its retries are counted in a header, and a lost response is
+        an unknown outcome. ``attempt`` is the time after which another endpoint is tried. A nonzero
+        ``stream`` leaves the body unread, and is the timeout of each read by the caller. An
+        interrupted call without a response raises the error of its last attempt.
 
-        An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not count, and the
-        timeout is extended once if this process was paused.
+        An explicit ``timeout`` is a deadline. Without it, time spent transferring a state does not
+        count, and the timeout is extended once if this process was paused.
         """
         target = _target(path, query)
         if isinstance(body, str):
@@ -263,17 +262,17 @@ class Transport:
             and body is not None
             and not (is_transfer or wait)
         )
-        leader = (
-            self._leader.index if seeks_leader else None
-        )  # gets one short attempt before the usual endpoint
-        spent = 0.0  # the seconds of that attempt, which shorten the next attempt so that failover takes no longer
+        # The leader gets one short attempt before the usual endpoint.
+        leader = self._leader.index if seeks_leader else None
+        # The seconds of that attempt, which shorten the next attempt so that failover takes no
+        # longer.
+        spent = 0.0
         attempts, sent, pause, closes = 0, 0, MIN_BACKOFF, self._closes
         expected, may_extend = time.monotonic(), timeout is None
         not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         foreign: set[int] = set()  # the endpoints that belong to another cluster
-        refusal: HawserError | None = (
-            None  # the last error that explains more than a later timeout would
-        )
+        # The last error that explains more than a later timeout would.
+        refusal: HawserError | None = None
         while True:
             pin = self._pin.value
             if self._folder:
@@ -292,13 +291,11 @@ class Transport:
                     and len(foreign) == len(self._endpoints)
                     and not self._pin.is_given
                 )
-                all_headers[_pin.HEADER] = (
-                    pin + "; or-newer" if is_replaced else pin
-                )  # `hawser dev` was restarted
+                # A replaced cluster means that `hawser dev` was restarted.
+                all_headers[_pin.HEADER] = pin + "; or-newer" if is_replaced else pin
             index = self._next_endpoint(not_before)[0] if not_before else self._preferred
-            limit = max(
-                end - time.monotonic(), wait + attempt if wait else 0.001
-            )  # a retry gets the full wait again
+            # A retry gets the full wait again.
+            limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)
             if len(self._endpoints) > 1:
                 limit = min(
                     limit,
@@ -324,9 +321,9 @@ class Transport:
                 self._disconnect()
             self._pin.update(pin, exchange.cluster)
             expected += limit + exchange.duration
-            if (
-                timeout is None
-            ):  # a failed transfer still uses up part of the timeout, or the call could retry forever
+            if timeout is None:
+                # A failed transfer still uses up part of the timeout, or the call could retry
+                # forever.
                 end += max(exchange.duration - self._timeout / 4, 0)
             self._has_response |= isinstance(error, Answer) or error.__cause__ is None
             if isinstance(error, Answer):
@@ -357,9 +354,8 @@ class Transport:
                 pause = min(2 * pause, MAX_BACKOFF)
             else:
                 sleep = 0
-            if (
-                time.monotonic() >= expected + OVERRUN and may_extend
-            ):  # this process was paused, so the nodes had too little time
+            if time.monotonic() >= expected + OVERRUN and may_extend:
+                # This process was paused, so the nodes had too little time.
                 end, may_extend = (
                     max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size),
                     False,
@@ -373,15 +369,17 @@ class Transport:
                 )
                 if delay:  # use up the timeout, so that a caller's own loop does not retry at once
                     await _sleep(max(end - time.monotonic(), 0), interrupt)
-                    vars(final)["retry_after"] = max(
-                        expected - time.monotonic(), 0
-                    )  # for transient.retry_after
+                    # transient.retry_after reads this attribute.
+                    vars(final)["retry_after"] = max(expected - time.monotonic(), 0)
                 raise final
             if await _sleep(sleep, interrupt):
                 raise error
 
     def _search_leader(self, follower: int, role: str, closes: int) -> None:
-        """Ask the other endpoints for their roles in the background, so that an unreachable node delays no call."""
+        """Ask the other endpoints for their roles.
+
+        This runs in the background, so that an unreachable node delays no call.
+        """
         wanted = role.replace("follower", "leader")  # a deposed leader reports an earlier term
         probes = {
             index: _Exchange(one, _leader.PROBE_TIMEOUT)
@@ -390,9 +388,8 @@ class Transport:
         }
 
         def search() -> None:
-            with contextlib.suppress(
-                HawserError
-            ):  # an ordinary call reports unreadable credentials
+            # An ordinary call reports unreadable credentials.
+            with contextlib.suppress(HawserError):
                 headers = {**self._credentials.headers(), _pin.HEADER: self._pin.value}
                 for index, probe in probes.items():
                     if closes != self._closes:
@@ -404,13 +401,15 @@ class Transport:
                         self._leader.index = index
                         return
 
-        with contextlib.suppress(
-            RuntimeError
-        ):  # the process is exiting, or has reached its thread limit
+        # The process is exiting, or has reached its thread limit.
+        with contextlib.suppress(RuntimeError):
             threading.Thread(target=search, name="hawserdb leader", daemon=True).start()
 
     def _attach(self, folder: Folder, unknown: bool) -> Node:
-        """Return the folder's running node, and make it the endpoint. ``unknown`` means that a write was already sent."""
+        """Return the folder's running node, and make it the endpoint.
+
+        ``unknown`` means that a write was already sent.
+        """
         try:
             node = folder.node()
         except HawserError as error:
@@ -424,7 +423,7 @@ class Transport:
         return node
 
     def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
-        """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
+        """Return the first endpoint to be available, and the seconds left of its Retry-After."""
         moment, best, count = time.monotonic(), self._preferred, len(self._endpoints)
         delays = {
             index % count: max(not_before.get(index % count, moment) - moment, 0)
@@ -433,23 +432,35 @@ class Transport:
         return min(delays.items(), key=lambda item: item[1])
 
     def _diagnose(self, cause: BaseException | None) -> str:
-        """Return advice if the cause of a failed request points to a wrong setting, or an empty string."""
+        """Return advice if a failed request points to a wrong setting, or an empty string."""
         if self._folder:
             return ""
         if isinstance(cause, ssl.SSLCertVerificationError):
             if cause.verify_code in _NAME_MISMATCH:
-                return "the node's certificate does not list this host; use a name that it lists, or add the name to it"
-            return "the node's certificate is not trusted; check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
+                return (
+                    "the node's certificate does not list this host; "
+                    "use a name that it lists, or add the name to it"
+                )
+            return (
+                "the node's certificate is not trusted; "
+                "check its expiry, and set $HAWSER_TLS_CA to the cluster's CA file"
+            )
         if not self._has_response and isinstance(
             cause, ConnectionResetError | http.client.BadStatusLine
         ):
-            return "the address sent no HTTP response; $HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
+            return (
+                "the address sent no HTTP response; "
+                "$HAWSER_URL needs the HTTP port (7480), not the gRPC port (7420)"
+            )
         if (
             [e.url for e in self._endpoints] == [DEFAULT_URL]
             and variable("HAWSER_ENDPOINTS")
             and not variable("HAWSER_URL")
         ):
-            return "$HAWSER_ENDPOINTS applies only to Go and the command line; set $HAWSER_URL to the nodes' HTTP port (7480)"
+            return (
+                "$HAWSER_ENDPOINTS applies only to Go and the command line; "
+                "set $HAWSER_URL to the nodes' HTTP port (7480)"
+            )
         return ""
 
     def _give_up(self, error: HawserError, unknown: bool) -> HawserError:
@@ -464,8 +475,10 @@ class Transport:
             advice = diagnosis or (
                 f"the node of {self._folder.url} does not respond; see node.log in the folder"
                 if self._folder
-                else "no node answers; is the cluster running? Set $HAWSER_URL to its nodes or to a folder such as "
-                f"file:agents.hawser, or start a cluster with `hawser dev` or `python -m hawserdb.dev`; tried {nodes}"
+                else "no node answers; is the cluster running? Set $HAWSER_URL to its nodes "
+                "or to a folder such as "
+                "file:agents.hawser, or start a cluster with `hawser dev` or `python -m "
+                f"hawserdb.dev`; tried {nodes}"
             )
             final = Unavailable(f"{error.detail}: {advice}")
         else:
@@ -545,7 +558,7 @@ class _Exchange:
         headers: Mapping[str, str],
         connect_timeout: float,
     ) -> Answer | HawserError:
-        """Return the node's successful response, its error, or the error that prevented a response."""
+        """Return the node's successful response, its error, or the error that prevented both."""
         head = request_head(
             method, target, self._endpoint.authority, headers, None if body is None else len(body)
         )
@@ -554,11 +567,8 @@ class _Exchange:
                 connect_timeout, self._interrupt.attempt if self._interrupt else None
             )
             answer = await self._exchange(sock, Response(method), head, body or b"", headers)
-        except (
-            OSError,
-            http.client.HTTPException,
-            UnicodeError,
-        ) as cause:  # the last is for a host name such as "a..b"
+        except (OSError, http.client.HTTPException, UnicodeError) as cause:
+            # A host name such as "a..b" causes UnicodeError.
             kind = OutcomeUnknown if self.sent else Unavailable
             error = kind(
                 f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}"
@@ -603,15 +613,15 @@ class _Exchange:
                 response.feed(
                     self._transfer.receive() if self._transfer else await receive(sock, self._limit)
                 )
-        except BaseException:  # including KeyboardInterrupt: the next call on this connection would read this call's response
+        except BaseException:
+            # Also after KeyboardInterrupt, the next call on this connection would read this call's
+            # response.
             sock.close()
             raise
         finally:
             if self._transfer:
-                self.duration, self._transfer = (
-                    self._transfer.duration,
-                    None,
-                )  # ends a reference cycle
+                # Clearing _transfer ends a reference cycle.
+                self.duration, self._transfer = self._transfer.duration, None
         if (
             is_sent
             and response.keeps_alive
@@ -631,11 +641,16 @@ class _Exchange:
             else:
                 sock.sendall(head + body)
         except (BrokenPipeError, ConnectionResetError):
-            return False  # a node that rejects a request may respond and close the connection before it has read the body
+            # A node that rejects a request may respond and close the connection before it has read
+            # the body.
+            return False
         return True
 
     def _idle_time(self, headers: Mapping[str, str], limit: float) -> float | None:
-        """Ask the node for how many seconds the request has been idle. Return None if the node does not report it."""
+        """Ask the node for how many seconds the request has been idle.
+
+        Return None if the node does not report it.
+        """
         credentials = {name: value for name, value in headers.items() if name == "Authorization"}
         answer = block(
             _Exchange(self._endpoint, limit).run(
@@ -652,7 +667,7 @@ _CONTENT_TYPES = ("application/json", "application/vnd.hawser.parts", "text/even
 
 
 def _is_result(answer: Answer) -> bool:
-    """Report whether a response is a node's successful result, and not an error or a proxy's page."""
+    """Report whether a response is a node's successful result, not an error or a proxy's page."""
     if answer.status in (204, 304):
         return True
     return answer.status < 300 and (
@@ -672,7 +687,10 @@ def _delay_of(answer: Answer) -> float:
 
 
 def _error_of(answer: Answer) -> HawserError:
-    """Return the error in a response. A response without an error code comes from a proxy in front of the node."""
+    """Return the error in a response.
+
+    A response without an error code comes from a proxy in front of the node.
+    """
     try:
         problem = json.loads(answer.body)
         if isinstance(problem, dict) and "code" in problem and "retry" in problem:

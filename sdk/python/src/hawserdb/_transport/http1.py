@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Formats HTTP/1.1 requests and parses responses, without I/O. http.client parses headers as e-mail, which is slow."""
+"""Formats HTTP/1.1 requests and parses responses, without I/O.
+
+http.client parses headers as e-mail, which is slow.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,8 @@ MAX_CACHED_HEAD = 4096  # characters of the longest head whose parsed lines are 
 MAX_CHUNK_LINE = 4096  # bytes of a chunk's size and extensions
 
 _TOKEN = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+")
-_FORBIDDEN = re.compile(
-    r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udc7f\udd00-\udfff]"
-)  # the other surrogates represent raw bytes
+# The other surrogates represent raw bytes.
+_FORBIDDEN = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ud800-\udc7f\udd00-\udfff]")
 _STATUS = re.compile(r"HTTP/1\.([0-9]) +([1-9][0-9][0-9])(?: |\r?$)")
 _HEAD_END = re.compile(rb"\n\r?\n")
 _LENGTH = re.compile(r"[0-9]{1,18}")
@@ -38,7 +40,10 @@ _FRAMING = frozenset(("content-length", "transfer-encoding", "connection"))
 def request_head(
     method: str, target: str, host: str, headers: Mapping[str, Any], length: int | None
 ) -> bytes:
-    """Return the head of a request whose body has ``length`` bytes. Raise ValueError if a field would break the framing."""
+    """Return the head of a request whose body has ``length`` bytes.
+
+    Raise ValueError if a field would break the framing.
+    """
     template = _request_template(method, tuple(headers), length is not None)
     values = [*headers.values()]
     if {*map(type, values)} != {str}:
@@ -51,7 +56,8 @@ def request_head(
         for name, value in zip(headers, values, strict=True):
             if _FORBIDDEN.search(value):
                 raise Invalid(
-                    f"the header {name!r} has an invalid value; remove control characters and lone surrogates"
+                    f"the header {name!r} has an invalid value; "
+                    "remove control characters and lone surrogates"
                 )
     if not text.isascii():
         values = [
@@ -62,7 +68,10 @@ def request_head(
 
 
 def _decoded(value: str) -> str:
-    """Decode a value whose characters are the bytes of UTF-8 text, as programs for 0.2.0 pass it. Return others unchanged."""
+    """Decode a value whose characters are the bytes of UTF-8 text, as programs for 0.2.0 pass it.
+
+    Return others unchanged.
+    """
     try:
         return value.encode("latin-1").decode()
     except UnicodeError:
@@ -91,7 +100,10 @@ def _request_template(method: str, names: tuple[str, ...], has_body: bool) -> st
 
 
 class Response:
-    """Parses one response from the bytes of a connection, in pieces of any size. Malformed input raises HTTPException."""
+    """Parses one response from the bytes of a connection, in pieces of any size.
+
+    Malformed input raises HTTPException.
+    """
 
     def __init__(self, method: str) -> None:
         self.status = 0
@@ -108,20 +120,23 @@ class Response:
         self._unparsed = b""
         self._head_size = 0
         self._remaining = 0  # bytes of the body or of the current chunk
-        # Each state parses data from an offset, and returns the next offset, or -1 if it needs more bytes.
+        # Each state parses data from an offset, and returns the next offset, or -1 if it needs more
+        # bytes.
         self._state: Callable[[Response, bytes, int], int] = Response._head
 
     def feed(self, data: bytes) -> None:
-        """Parse the next bytes of the connection. Empty bytes mean that the server has closed it."""
+        """Parse the next bytes of the connection.
+
+        Empty bytes mean that the server has closed it.
+        """
         if not data:
             self._end_of_input()
             return
         data, self._unparsed, at = self._unparsed + data, b"", 0
         while at < len(data):
             if self.is_complete:
-                self.keeps_alive = (
-                    False  # the next request would take the extra bytes for its response
-                )
+                # The next request would take the extra bytes for its response.
+                self.keeps_alive = False
                 return
             start, at = at, self._state(self, data, at)
             if at < 0:
@@ -161,7 +176,7 @@ class Response:
         return end.end()
 
     def _parse_headers(self, text: str) -> dict[str, str]:
-        """Store the headers, and return them with the differing values of a repeated framing header joined."""
+        """Store and return the headers; join the differing values of a repeated framing header."""
         lines = text.split("\n") if text else []
         if len(lines) > MAX_HEADERS:
             raise HTTPException(f"the response has more than {MAX_HEADERS} headers")
@@ -276,7 +291,7 @@ _cached_field = functools.lru_cache(256)(_field)  # most lines are the same in e
 
 
 def _line(data: bytes, at: int, limit: int) -> tuple[bytes, int]:
-    """Return the line at an offset and the offset of the next line, which is -1 if the line is incomplete."""
+    """Return the line at an offset, and the next line's offset or -1 if it is incomplete."""
     end = data.find(b"\n", at, at + limit)
     if end >= 0:
         return data[at:end].removesuffix(b"\r"), end + 1

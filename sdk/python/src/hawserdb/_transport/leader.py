@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tracks which of a client's URLs is the leader. docs/reference/http-conventions.md describes the rules."""
+"""Tracks which of a client's URLs is the leader.
+
+docs/reference/http-conventions.md describes the rules.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,8 @@ import re
 from .._base.monotonic import now
 
 HEADER = "raft-role"
-ATTEMPT = 0.5  # seconds after which a save returns to the usual node; replacing a frozen leader takes longer
+# Seconds after which a save returns to the usual node; replacing a frozen leader takes longer.
+ATTEMPT = 0.5
 PROBE_TIMEOUT = 1.0  # seconds for a node to report its role
 MIN_PAUSE, MAX_PAUSE = 5.0, 300.0  # seconds between two searches in one term
 _ROLE = re.compile(r"(leader|follower); term=([0-9]{1,15})")
@@ -29,7 +33,10 @@ class Leader:
         self._pause, self._search_at = MIN_PAUSE, 0.0
 
     def observe(self, index: int, role: str) -> bool:
-        """Handle the role in an endpoint's response to a save, and report whether the caller should search for the leader."""
+        """Handle the role in an endpoint's response to a save.
+
+        Report whether the caller should search for the leader.
+        """
         match = _ROLE.fullmatch(role)
         if match and match[1] == "leader":
             self.index = index

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Keeps a client with its cluster. The nodes decide, as docs/reference/http-conventions.md describes."""
+"""Keeps a client with its cluster.
+
+The nodes decide, as docs/reference/http-conventions.md describes.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,8 @@ def parse_cluster(text: str | None) -> str:
     text = clean(text or "")
     if text and not re.fullmatch(r"[0-9A-Fa-f]{32}", text):
         raise Invalid(
-            '$HAWSER_CLUSTER must be a cluster id of 32 hex digits; "hawser cluster status" shows the id'
+            "$HAWSER_CLUSTER must be a cluster id of 32 hex digits; "
+            '"hawser cluster status" shows the id'
         )
     return text
 
@@ -34,7 +38,10 @@ class Pin:
         self._lock = threading.RLock()
 
     def update(self, sent: str, received: str | None) -> None:
-        """Adopt the cluster of a response. A late response to a request with an earlier pin changes nothing."""
+        """Adopt the cluster of a response.
+
+        A late response to a request with an earlier pin changes nothing.
+        """
         if received and received != sent:
             with self._lock:
                 if self.value == sent:

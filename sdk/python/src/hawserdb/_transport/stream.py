@@ -17,23 +17,26 @@ MAX_LINE = 64 << 20  # bytes
 
 
 class Stream:
-    """The unread body of a response, which owns its connection. Each read fails after ``timeout`` seconds of silence."""
+    """The unread body of a response, which owns its connection.
+
+    Each read fails after ``timeout`` seconds of silence.
+    """
 
     def __init__(self, sock: socket.socket, response: Response, timeout: float) -> None:
         sock.settimeout(timeout)
         self._sock, self._response, self._timeout = sock, response, timeout
         self._buffer = bytearray(response.take())
-        self._lock = (
-            threading.RLock()
-        )  # guards the fields below; a signal handler may close the stream
+        # Guards the fields below; a signal handler may close the stream.
+        self._lock = threading.RLock()
         self._is_reading = self._is_closed = False
         self._close_socket = weakref.finalize(self, sock.close)
         self._close_socket.atexit = False  # a daemon thread may still be reading
 
     async def readline(self) -> bytes:
-        """Return the next line with its line break, or no bytes at the end. Run it as the module _tasks.waits describes.
+        """Return the next line with its line break, or no bytes at the end.
 
-        A broken, silent or closed connection raises OSError or HTTPException.
+        Run it as the module _tasks.waits describes. A broken, silent or closed connection raises
+        OSError or HTTPException.
         """
         searched = 0
         while (
@@ -70,5 +73,7 @@ class Stream:
         with self._lock:
             self._is_closed = True
             shut_down(self._sock)
-            if not self._is_reading:  # otherwise the reader closes the socket, so that it never waits for a reused descriptor
+            # A waiting reader closes the socket itself, so that it never waits for a reused
+            # descriptor.
+            if not self._is_reading:
                 self._close_socket()

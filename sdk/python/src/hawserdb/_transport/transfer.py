@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Transfers states with an idle timeout: a request fails when it stops making progress, however long it takes."""
+"""Transfers states with an idle timeout.
+
+A request fails when it stops making progress, however long it takes.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +19,12 @@ CHUNK_SIZE = 64 * 1024  # bytes per send; a larger body counts as a transfer
 
 
 class Transfer:
-    """Wraps the socket of one request. Each socket operation may wait ``limit`` seconds, but not past the deadline ``end``.
+    """Wraps the socket of one request.
 
-    A request can make progress invisibly, in network buffers or while a node processes a large state. So an
-    operation that has used half of its time calls ``query_idle`` with the remaining seconds. That function returns
-    for how many seconds the request has been idle at the node, or None.
+    Each socket operation may wait ``limit`` seconds, but not past the deadline ``end``. A request
+    can make progress invisibly, in network buffers or while a node processes a large state. So an
+    operation that has used half of its time calls ``query_idle`` with the remaining seconds. That
+    function returns for how many seconds the request has been idle at the node, or None.
     """
 
     def __init__(

@@ -38,11 +38,12 @@ class Check:
     """A health check of this process with its settings, for ``checks`` of :meth:`Hawser.run`.
 
     Args:
-        function: The check. It fails by raising an exception, returning False or timing out. It reports
-            measurements by returning a number or a dict of numbers.
+        function: The check. It fails by raising an exception, returning False or timing out. It
+            reports measurements by returning a number or a dict of numbers.
         interval: The seconds between two calls.
         timeout: The seconds that one call may take.
-        ready_only: Whether a failure affects only ``/ready`` and moves no agent. Use it for checks of other services.
+        ready_only: Whether a failure affects only ``/ready`` and moves no agent. Use it for checks
+            of other services.
 
     Raises:
         TypeError: ``function`` is not callable.
@@ -65,7 +66,10 @@ Checks = Mapping[str, "Check | Callable[[], object]"]
 
 
 def _truncate(text: str, limit: int) -> str:
-    """Truncate a text to ``limit`` bytes of valid UTF-8. A report that a node rejects would lose the claim."""
+    """Truncate a text to ``limit`` bytes of valid UTF-8.
+
+    A report that a node rejects would lose the claim.
+    """
     return text.encode(errors="replace")[:limit].decode(errors="ignore")
 
 
@@ -115,7 +119,10 @@ class _CheckRunner:
         return "returned False" if result is False else ""
 
     def problem(self) -> str:
-        """Return the reason why the check fails, or "". A check that has never passed counts as failing at its first error."""
+        """Return the reason why the check fails, or "".
+
+        A check that has never passed counts as failing at its first error.
+        """
         if now() - self._began > FAILURES * self.check.timeout:
             return f"{self.name}: no response for {now() - self._began:.0f}s"
         is_failing = self._failures >= (FAILURES if self.has_passed else 1)
@@ -156,7 +163,10 @@ class HealthMonitor:
 
     @contextlib.contextmanager
     def running(self, *, is_scheduled: bool = False) -> Iterator[None]:
-        """Run the checks, and include the agent in probes, during a block. The checks get threads unless ``is_scheduled``."""
+        """Run the checks, and include the agent in probes, during a block.
+
+        The checks get threads unless ``is_scheduled``.
+        """
         stopped = self._stopped = Flag()
         for work in [runner.run for runner in self._runners] + [
             self._report_while_hung
@@ -255,9 +265,9 @@ def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
     """Evaluate a health probe, for use in your own web server.
 
     Args:
-        path: The probe. ``/health`` is 503 while a step hangs or a check fails. ``/ready`` is also 503 until
-            all checks have passed, and while no agent is being run. ``/ready?active=only`` is also 503 while
-            this process owns no agent.
+        path: The probe. ``/health`` is 503 while a step hangs or a check fails. ``/ready`` is also
+            503 until all checks have passed, and while no agent is being run.
+            ``/ready?active=only`` is also 503 while this process owns no agent.
 
     Returns:
         The HTTP status, and the status of each agent of this process.
@@ -278,7 +288,8 @@ def serve_probes(address: int | str) -> http.server.HTTPServer:
     """Serve the paths of :func:`probe` over HTTP on a background thread.
 
     Args:
-        address: ``"host:port"``, or a port to listen on all addresses of the machine, as Kubernetes requires.
+        address: ``"host:port"``, or a port to listen on all addresses of the machine, as Kubernetes
+            requires.
 
     Returns:
         The server. It runs until the process ends or you call its ``shutdown()``.

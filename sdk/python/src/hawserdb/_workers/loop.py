@@ -29,13 +29,17 @@ class Offer(NamedTuple):
 class ClaimLoop:
     """Claims due agents whenever a worker has capacity, and tracks them until their work ends.
 
-    A worker calls :meth:`run` on one thread. To drain, it calls :meth:`stop` and :meth:`join`, and then gives up the rest.
+    A worker calls :meth:`run` on one thread. To drain, it calls :meth:`stop` and :meth:`join`, and
+    then gives up the rest.
     """
 
     def __init__(self, claimer: Claimer) -> None:
         self._claimer = claimer
         self.changed = threading.Condition()
-        """Guards the loop, and the data from which the worker makes offers. Notify it when an offer may have grown."""
+        """Guards the loop, and the data from which the worker makes offers.
+
+        Notify it when an offer may have grown.
+        """
         self.running: set[Grant] = set()
         self.is_stopped = False
         self._paused_until = -math.inf
@@ -49,9 +53,12 @@ class ClaimLoop:
         """Claim agents until :meth:`stop`.
 
         Args:
-            offer: Returns the work that the worker can take, or None. It is called with :attr:`changed` held.
-            start: Begins an agent's work in the background. That work must end with :meth:`finish` or :meth:`forget`.
-            on_error: Handles an error that no retry can fix, by :meth:`pause` or :meth:`stop`. By default the error is raised.
+            offer: Returns the work that the worker can take, or None. It is called with
+                :attr:`changed` held.
+            start: Begins an agent's work in the background. That work must end with :meth:`finish`
+                or :meth:`forget`.
+            on_error: Handles an error that no retry can fix, by :meth:`pause` or :meth:`stop`. By
+                default the error is raised.
         """
         while offered := self._await_offer(offer):
             try:

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Claims due agents from the cluster's queues. Durable workers and ``serve`` take their work from here."""
+"""Claims due agents from the cluster's queues.
+
+Durable workers and ``serve`` take their work from here.
+"""
 
 from __future__ import annotations
 
@@ -28,14 +31,13 @@ from .._transport.http import Interrupt
 T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
-# The labels of an agent's newest version, from which the cluster derives its place in a queue. See also _base.wake.
+# The labels of an agent's newest version, from which the cluster derives its place in a queue. See
+# also _base.wake.
 TOPIC, LISTEN = "hawser.topic", "hawser.listen"
 LIMIT, CONCURRENCY, RATE = "hawser.limit", "hawser.concurrency", "hawser.rate"
 DEFINITION, NO_LIMIT = "hawser.limit-definition", "none"
-ADMITTED, OUTDATED = (
-    "admitted",
-    "outdated",
-)  # of a grant; no worker has the definition of an outdated limit
+# Values of Grant.admission. A limit is outdated if no worker has its definition.
+ADMITTED, OUTDATED = "admitted", "outdated"
 
 MAX_CLAIMS = 64  # agents per call
 MAX_DELAY = 366 * 86400.0  # the longest postponement, in seconds
@@ -45,15 +47,17 @@ RECHECK = 30.0  # seconds after which a cluster without definitions of limits is
 
 @dataclass(frozen=True)
 class Topic:
-    """Selects one queue of a prefix. The leader prefers the highest priority, and then the fewest running agents."""
+    """Selects one queue of a prefix.
+
+    The leader prefers the highest priority, and then the fewest running agents.
+    """
 
     topic: str
     max: int = 0  # the max number of agents to claim from the queue; 0 sets no limit
     priority: int = 0
     running: int = 0
-    limit_definition: str = (
-        ""  # identifies the limit that the caller's code has for the queue's agents
-    )
+    # Identifies the limit that the caller's code has for the queue's agents.
+    limit_definition: str = ""
 
 
 class Grant:
@@ -70,7 +74,10 @@ class Grant:
         self.failures: int = found.get("failures", 0)
         """The number of postponements and expired claims since the agent's last save."""
         self.admission: str = found.get("admission", ADMITTED)
-        """Unless ADMITTED, the agent has another limit than the caller, and the claim counts under no limit."""
+        """Whether the agent has the caller's limit (ADMITTED), or another one.
+
+        With another limit, the claim counts under no limit.
+        """
         self.since = since
         """A time on the local clock after which the cluster granted the claim."""
         self.messages = [Message.of(message) for message in found.get("messages") or ()]
@@ -79,7 +86,10 @@ class Grant:
         self._state: str | None = found.get("state_base64")
 
     def load(self, read: Callable[[bytes, str], T]) -> T:
-        """Call ``read`` with the agent's state and content type. Only a large or damaged state needs a request."""
+        """Call ``read`` with the agent's state and content type.
+
+        Only a large or damaged state needs a request.
+        """
         own, version = self.own, self.version
         state = None if self._state is None else base64.b64decode(self._state)
         if (
@@ -104,9 +114,10 @@ def checked_grace(grace: float) -> float:
 
 
 def postpone(own: Owned, seconds: float) -> None:
-    """Make an agent due after a delay, and not earlier. Call it after the last save, directly before the release.
+    """Make an agent due after a delay, and not earlier.
 
-    A failure is only logged, because the agent is then merely due sooner.
+    Call it after the last save, directly before the release. A failure is only logged, because the
+    agent is then merely due sooner.
     """
     body = {
         "agent": own.name,
@@ -128,9 +139,10 @@ def postpone(own: Owned, seconds: float) -> None:
 
 
 def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
-    """Count a claim under the limit in its agent's labels or, with ``rate``, count one more start under that limit's key.
+    """Count a claim under the limit in its agent's labels.
 
-    Return whether the limit allows that, and the seconds until the start. Return None below feature level 5.
+    With ``rate``, count one more start under that limit's key instead. Return whether the limit
+    allows that, and the seconds until the start. Return None below feature level 5.
     """
     body = {"prefix": prefix, "agent": own.name, "fence": own.hold.fence, "rate": rate}
     try:
@@ -143,7 +155,10 @@ def admit(own: Owned, prefix: str, rate: str = "") -> tuple[bool, float] | None:
 
 
 class Claimer:
-    """Makes the waiting claim calls for one prefix. One thread calls :meth:`claim`; any thread may interrupt it."""
+    """Makes the waiting claim calls for one prefix.
+
+    One thread calls :meth:`claim`; any thread may interrupt it.
+    """
 
     def __init__(self, db: Client, prefix: str, ttl: float, *, serve: bool = False) -> None:
         self._db, self._prefix, self._ttl, self._serve = db, prefix, checked_ttl(ttl), serve
@@ -157,11 +172,12 @@ class Claimer:
     def claim(
         self, count: int, topics: Sequence[Topic] = (), wait: float = LONG_POLL, *, agent: str = ""
     ) -> list[Grant]:
-        """Claim up to ``count`` due agents, and wait if none is due. The caller must release each, also after a stop.
+        """Claim up to ``count`` due agents, and wait if none is due.
 
-        The list is empty after the wait, an interruption or an outage. An outage, and a cluster that is too old,
-        are logged once. Errors that no retry can fix, such as a missing permission, are raised.
-        With ``agent``, the call claims only that agent, and waits only for its limit. It then raises all errors.
+        The caller must release each, also after a stop. The list is empty after the wait, an
+        interruption or an outage. An outage, and a cluster that is too old, are logged once. Errors
+        that no retry can fix, such as a missing permission, are raised. With ``agent``, the call
+        claims only that agent, and waits only for its limit. It then raises all errors.
         """
         interrupt = self._interrupt
         queues = [{**vars(topic)} for topic in topics]
@@ -191,9 +207,8 @@ class Claimer:
         except HawserError as error:
             if agent and not interrupt.fired.is_set():
                 raise
-            if error.code == "invalid" and any(
-                "limit_definition" in queue for queue in queues
-            ):  # nodes of 0.3.0 reject the field
+            if error.code == "invalid" and any("limit_definition" in queue for queue in queues):
+                # Nodes of 0.3.0 reject the field.
                 self._recheck_at = now() + RECHECK
                 return self.claim(count, topics, wait, agent=agent)
             if not interrupt.fired.is_set():
@@ -203,16 +218,18 @@ class Claimer:
             if interrupt.fired.is_set():
                 self._interrupt = Interrupt(now)
         self._logged = ""
-        since = min(
-            interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now()
-        )  # the node's clock may be faster
+        # The node's clock may be faster.
+        since = min(interrupt.sent_at + answer.get("waited_ms", 0) / 1001, now())
         self._db._clock.observe(answer.get("time_ms"), since)
         if not self.accepted.done():
             self.accepted.set_result(None)
         return [Grant(self._db, found, self._ttl, since) for found in answer.get("claims") or ()]
 
     def interrupt(self) -> None:
-        """Make the current call of :meth:`claim` return soon. If there is none, the next call returns at once."""
+        """Make the current call of :meth:`claim` return soon.
+
+        If there is none, the next call returns at once.
+        """
         self._interrupt.fire()
 
     def stop(self) -> None:

@@ -38,21 +38,20 @@ with compat.RELEASE.checked({}):
 
 HEAD = "adk.session"  # the labels that repeat a session's first line, for listings
 
-Head = dict[
-    str, Any
-]  # a session's state, update time and event count, and its ids if its name contains a hash
+# A session's state, update time and event count, and its ids if its name contains a hash.
+Head = dict[str, Any]
 Values = dict[str, Any]
 
 
 class HawserSessionService(BaseSessionService):
-    """A session service that stores each session as a Hawser agent, ``adk/<app_name>/<user_id>/<session_id>``.
+    """A session service that stores each session as a Hawser agent.
 
-    User-scoped state is stored in ``adk/<app_name>/<user_id>``, and app-scoped
-    state in ``adk/<app_name>``.
+    The agent's name is ``adk/<app_name>/<user_id>/<session_id>``. User-scoped state is stored in
+    ``adk/<app_name>/<user_id>``, and app-scoped state in ``adk/<app_name>``.
 
     ADK's servers pass ``uri`` and ``agents_dir`` to a service of ``services.yaml``. The URI is
-    ``hawser://`` for ``$HAWSER_URL``, ``hawser://HOST:PORT,...``, or ``hawsers://HOST:PORT,...`` for TLS.
-    For a folder, set ``$HAWSER_URL`` or pass ``file:PATH``.
+    ``hawser://`` for ``$HAWSER_URL``, ``hawser://HOST:PORT,...``, or ``hawsers://HOST:PORT,...``
+    for TLS. For a folder, set ``$HAWSER_URL`` or pass ``file:PATH``.
     """
 
     def __init__(
@@ -113,7 +112,10 @@ class HawserSessionService(BaseSessionService):
         session_id: str,
         config: GetSessionConfig | None = None,
     ) -> Session | None:
-        """Return a session with the events that ``config`` selects, by default all. Return None if it does not exist."""
+        """Return a session with the events that ``config`` selects, by default all.
+
+        Return None if it does not exist.
+        """
         session_id = session_id.strip()
         lines, version = await _call(self._lines(app_name, user_id, session_id).read_version)
         if not version:
@@ -193,7 +195,10 @@ class HawserSessionService(BaseSessionService):
         return (await self.append_events(session, [event]))[0]
 
     async def append_events(self, session: Session, events: list[Event]) -> list[Event]:
-        """Append events to a session atomically. The call is safe to retry: the same events are not appended twice."""
+        """Append events to a session atomically.
+
+        The call is safe to retry: the same events are not appended twice.
+        """
         complete = [event for event in events if not event.partial]
         for event in complete:
             compat.move_temp_state(self, session, event)
@@ -224,7 +229,8 @@ class HawserSessionService(BaseSessionService):
                 return None  # the response to an earlier attempt was lost
             if _is_stale(session, lines.version, head, old):
                 raise StaleSessionError(
-                    "The session has changed since it was loaded. Reload it before appending events."
+                    "The session has changed since it was loaded. "
+                    "Reload it before appending events."
                 )
             return [existing[0], *old, *new]
 
@@ -246,7 +252,8 @@ class HawserSessionService(BaseSessionService):
                 lines.read()
             try:
                 lines.change(add, labels, beside)
-            # Too large for a multi-agent save, so save the events first and then commit them with the other states.
+            # Too large for a multi-agent save, so save the events first and then commit them with
+            # the other states.
             except TooLarge:
                 lines.change(put)
                 compat.set_version(session, lines.version)
@@ -257,7 +264,7 @@ class HawserSessionService(BaseSessionService):
     def _shared(
         self, app_name: str, user_id: str, values: Values
     ) -> Callable[[], Sequence[Saving]]:
-        """Return a function that builds the saves of the app-scoped and user-scoped states from ``values``."""
+        """Return a function that builds the saves of the app and user states from ``values``."""
         scopes = [
             (self._name(app_name), State.APP_PREFIX),
             (self._name(app_name, user_id), State.USER_PREFIX),
@@ -283,7 +290,8 @@ def _client_at(uri: str) -> Hawser:
     hosts, _, namespace = rest.partition("/")
     if not separator or "@" in rest or "?" in rest:
         raise Invalid(
-            "the session service URI must be hawser://HOST:PORT/NAMESPACE; pass a token in $HAWSER_TOKEN"
+            "the session service URI must be hawser://HOST:PORT/NAMESPACE; "
+            "pass a token in $HAWSER_TOKEN"
         )
     protocol = "https" if scheme in ("hawsers", "https") else "http"
     return Hawser(
@@ -302,7 +310,10 @@ def _event(line: bytes) -> Event:
 
 
 def _without_prefix(values: Values, prefix: str) -> Values:
-    """Return the values of one scope, without the prefix in their keys. An empty prefix selects the session's scope."""
+    """Return the values of one scope, without the prefix in their keys.
+
+    An empty prefix selects the session's scope.
+    """
     if prefix:
         return {
             key.removeprefix(prefix): value
@@ -321,7 +332,10 @@ def _session(
     states: dict[str, bytes],
     shared: Sequence[str],
 ) -> Session:
-    """Return a session without events. ``shared`` names the agents with the states of the app and of the user."""
+    """Return a session without events.
+
+    ``shared`` names the agents with the states of the app and of the user.
+    """
     state = head["state"]
     for name, prefix in zip(shared, (State.APP_PREFIX, State.USER_PREFIX), strict=True):
         state |= {prefix + key: value for key, value in json.loads(states.get(name, b"{}")).items()}
@@ -347,9 +361,8 @@ def _is_stale(session: Session, version: int, head: Head, events: list[bytes]) -
     """Report whether the stored session has events that ``session`` lacks."""
     if compat.version_of(session) is not None:
         return compat.version_of(session) != str(version)
-    if (
-        head["updated"] <= session.last_update_time
-    ):  # the session was created by hand, or by another service
+    if head["updated"] <= session.last_update_time:
+        # The session was created by hand, or by another service.
         return False
     return [json.loads(line)["id"] for line in events[-1:]] != [
         event.id for event in session.events[-1:]

@@ -3,8 +3,8 @@
 
 """Every use of the private parts of Google's Agent Development Kit.
 
-ADK's own session services share these parts. The public ``append_event`` changes a session before the event is stored,
-and a session has no public field for the version that it was loaded from.
+ADK's own session services share these parts. The public ``append_event`` changes a session before
+the event is stored, and a session has no public field for the version that it was loaded from.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ with RELEASE.checked(PARTS):
 
 
 def version_of(session: Session) -> str | None:
-    """Return the stored version that a session equals, or None if no service has recorded a version."""
+    """Return the stored version that a session equals, or None if no service recorded one."""
     return session._storage_update_marker
 
 
@@ -35,7 +35,7 @@ def set_version(session: Session, version: int) -> None:
 
 
 def move_temp_state(service: BaseSessionService, session: Session, event: Event) -> None:
-    """Apply an event's ``temp:`` keys to the session, and remove them from the event, so that they are not stored."""
+    """Move an event's ``temp:`` keys to the session, so that they are not stored."""
     service._apply_temp_state(session, event)
     service._trim_temp_delta_state(event)
 

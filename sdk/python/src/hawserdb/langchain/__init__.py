@@ -50,25 +50,26 @@ with compat.RELEASE.checked({}):
     from .._adapters.langchain_tokens import ModelCalls, TokenHandler
 
 COMMANDS = JsonPlusSerializer()
-FIELD = "hawser_middleware"  # a state field with the middleware's token; it appears in no input, output or checkpoint
-MODEL = "the middleware after HawserMiddleware"  # the name in errors for the only code in a model step that receives the context
+# A state field with the middleware's token; it appears in no input, output or checkpoint.
+FIELD = "hawser_middleware"
+# The name in errors for the only code in a model step that receives the context.
+MODEL = "the middleware after HawserMiddleware"
 
 Result = ToolMessage | Command[Any]
 
 _by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
-_patching = (
-    threading.Lock()
-)  # a worker starts runs on several threads, and a method that is wrapped twice records twice
+# A worker starts runs on several threads, and a method that is wrapped twice records twice.
+_patching = threading.Lock()
 
 
 class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     """Records each model response and each tool result as a step of a durable run.
 
-    Put it last in the middleware list of an agent that is invoked within the run. ``ask`` names the tools that need
-    a person's approval, and ``key`` distinguishes two agents in one run. Calls that other middleware makes to chat
-    models, such as summaries, are steps too. Changes that tools make in place to ``runtime.context`` or to the
-    values of the state are recorded with their results. With ``stream``, the model's text goes to the run's output
-    stream while the model writes it.
+    Put it last in the middleware list of an agent that is invoked within the run. ``ask`` names the
+    tools that need a person's approval, and ``key`` distinguishes two agents in one run. Calls that
+    other middleware makes to chat models, such as summaries, are steps too. Changes that tools make
+    in place to ``runtime.context`` or to the values of the state are recorded with their results.
+    With ``stream``, the model's text goes to the run's output stream while the model writes it.
     """
 
     def __init__(
@@ -81,13 +82,11 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     ) -> None:
         self._run, self._ask, self._key, self._stream = run, ask, key, stream
         self._counts: collections.Counter[str] = collections.Counter()
-        self._decisions: dict[
-            tuple[int, str, str], bool
-        ] = {}  # whether each call that needs an approval may run
+        # Whether each call that needs an approval may run.
+        self._decisions: dict[tuple[int, str, str], bool] = {}
         self._is_replaying = True  # the last response of the model came from a record
-        self._state: dict[
-            str, Any
-        ] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
+        # The values of the agent's state; LangGraph passes each node a new dict of them.
+        self._state: dict[str, Any] = {}
         self._attempt = inside.get()  # the attempt of the step that encloses the agent, if any
         token = secrets.token_hex(8)
         _by_token[token] = self
@@ -154,7 +153,10 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
 
     def _must_ask(self, request: ToolCallRequest) -> bool:
-        """Report whether a call needs a decision. A call that other middleware retries keeps its decision."""
+        """Report whether a call needs a decision.
+
+        A call that other middleware retries keeps its decision.
+        """
         if self._decision_key(request) in self._decisions:
             return False
         if request.tool_call["name"] in self._ask:
@@ -163,9 +165,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             call = _call_of(request)  # only its arguments show that a call repeats a refused call
         except (TypeError, ValueError):  # other middleware has added arguments that are not JSON
             call = ToolCall(request.tool_call["name"], request.tool_call["id"], [_key(request)])
-        if self._is_replaying and Approvals(self._run).has_skipped_question(
-            call
-        ):  # as if HumanInTheLoopMiddleware was removed
+        if self._is_replaying and Approvals(self._run).has_skipped_question(call):
+            # For example, a deploy has removed HumanInTheLoopMiddleware.
             return True
         return Approvals(self._run).recorded(call) is Recorded.QUESTION
 
@@ -173,7 +174,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         return self._counts["answer"], _key(request), repr(request.tool_call["args"])
 
     def _streaming(self) -> contextlib.AbstractContextManager[None]:
-        """Return a block in which chat models stream to the caller's step, if that was requested."""
+        """Return a block in which chat models stream to the caller's step, if requested."""
         if not self._stream:
             return contextlib.nullcontext()
         calls = ModelCalls(StepText())
@@ -196,7 +197,10 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         )
 
     def _compared(self, messages: list[BaseMessage]) -> list[Any]:
-        """Return the parts of messages that must be the same on replay. Ids change, and system prompts may, as a date does."""
+        """Return the parts of messages that must be the same on replay.
+
+        Ids change, and system prompts may, as a date does.
+        """
         if ignores_instructions(self._blocking):
             messages = [message for message in messages if not _is_instruction(message)]
         return [
@@ -238,7 +242,7 @@ def _schema_with(token: str) -> Any:
 
 
 def _other_call() -> tuple[HawserMiddleware, str] | None:
-    """Return the middleware and the step key for a model call that an agent makes outside its own steps, or None."""
+    """Return the middleware and step key for a model call outside an agent's steps, or None."""
     config = var_child_runnable_config.get() or {}
     try:
         middleware = _by_token[compat.read_state(config, FIELD)]
@@ -252,7 +256,10 @@ def _other_call() -> tuple[HawserMiddleware, str] | None:
 
 @functools.cache
 def _record_other_calls() -> None:
-    """Record the calls of all chat models. A call outside of an agent with HawserMiddleware passes through."""
+    """Record the calls of all chat models.
+
+    A call outside of an agent with HawserMiddleware passes through.
+    """
 
     def dump(result: LLMResult) -> Any:
         return [
@@ -333,7 +340,10 @@ def _refusal(request: ToolCallRequest) -> ToolMessage:
 
 
 def _plain(result: Result) -> Any:
-    """Convert a tool's result to JSON. A Command can only be serialized in LangGraph's checkpoint format."""
+    """Convert a tool's result to JSON.
+
+    A Command can only be serialized in LangGraph's checkpoint format.
+    """
     if isinstance(result, ToolMessage):
         return messages_to_dict([result])[0]
     kind, data = COMMANDS.dumps_typed(result)

@@ -32,7 +32,10 @@ Batches = list[list[BaseMessage]]
 
 
 def read_state(config: RunnableConfig, field: str) -> Any:
-    """Return a field of the state of the calling graph, or raise KeyError. A model's call receives only the config."""
+    """Return a field of the state of the calling graph, or raise KeyError.
+
+    A model's call receives only the config.
+    """
     return config["configurable"][CONFIG_KEY_READ]([field])[field]
 
 
@@ -40,7 +43,10 @@ def wrap_chat_models(
     around: Callable[[Callable[[], LLMResult], Batches], LLMResult],
     around_async: Callable[[Callable[[], Awaitable[LLMResult]], Batches], Awaitable[LLMResult]],
 ) -> None:
-    """Pass each call of a chat model to a function, because no hook of LangChain surrounds other middleware's hooks."""
+    """Pass each call of a chat model to a function.
+
+    No hook of LangChain surrounds the hooks of other middleware.
+    """
     generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
 
     @functools.wraps(generate)

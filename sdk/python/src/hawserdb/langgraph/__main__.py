@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Commands that serve LangGraph graphs, and copy and verify threads: ``python -m hawserdb.langgraph``."""
+"""``python -m hawserdb.langgraph``: serves LangGraph graphs, and copies and verifies threads."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ def main() -> None:
     """Run a command."""
     parser = argparse.ArgumentParser(
         prog="python -m hawserdb.langgraph",
-        description="Serve graphs, or copy threads from a PostgreSQL or SQLite checkpointer to the cluster at $HAWSER_URL.",
+        description=(
+            "Serve graphs, or copy threads from a PostgreSQL or SQLite checkpointer to the "
+            "cluster at $HAWSER_URL."
+        ),
     )
     commands = parser.add_subparsers(dest="command", required=True)
     copying = commands.add_parser(
@@ -167,7 +170,8 @@ def run(arguments: argparse.Namespace) -> int:
         if arguments.command == "copy":
             report = copy_threads(saver, target, dry_run=arguments.dry_run, **options)
             done = (
-                f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: {report.checkpoints}, "
+                f"checkpoints {'to copy' if arguments.dry_run else 'copied'}: "
+                f"{report.checkpoints}, "
                 f"already present: {report.present}"
             )
         else:
@@ -229,8 +233,10 @@ def no_tables(where: str) -> HawserError:
 def old_tables(where: str, package: str) -> HawserError:
     """Return the error for tables that need a migration, which only their owner should start."""
     return Invalid(
-        f"{where} has the tables of an older checkpointer. To migrate them, call the checkpointer's setup() "
-        f"once with the {package} that is installed here, or install the release that your program uses"
+        f"{where} has the tables of an older checkpointer. "
+        "To migrate them, call the checkpointer's setup() "
+        f"once with the {package} that is installed here, "
+        "or install the release that your program uses"
     )
 
 
@@ -258,7 +264,10 @@ def postgres(address: str) -> Iterator[BaseCheckpointSaver[Any]]:
 
 
 def without_password(text: str, address: str) -> str:
-    """Remove the address's password from a message, including fragments of a password with unescaped characters."""
+    """Remove the address's password from a message.
+
+    The fragments of a password with unescaped characters are removed too.
+    """
     secret = address.partition("://")[2].rpartition("@")[0].partition(":")[2]
     given = urllib.parse.parse_qs(address.partition("?")[2]).get("password", [])
     parts = {secret, urllib.parse.unquote(secret), *re.split(r"[:/?#@]", secret), *given} - {""}

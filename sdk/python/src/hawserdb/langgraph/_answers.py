@@ -46,7 +46,7 @@ class Answer(NamedTuple):
 
 
 def answers_in(value: object) -> list[Answer] | None:
-    """Return the answers in the value of a channel, or None if the value is not a list of messages."""
+    """Return the answers in a channel's value, or None if it is not a list of messages."""
     if not isinstance(value, (list, tuple)):
         return None
     messages = [message for item in value if (message := _message(item))]
@@ -64,11 +64,13 @@ def answers_in(value: object) -> list[Answer] | None:
 
 
 def _message(item: Any) -> BaseMessage | None:
-    """Return an item as a message. Reducers other than ``add_messages`` keep dicts and pairs. A string has no role."""
+    """Return an item as a message.
+
+    Reducers other than ``add_messages`` keep dicts and pairs. A string has no role.
+    """
     if isinstance(item, (dict, list, tuple)):
-        with contextlib.suppress(
-            Exception
-        ):  # LangChain raises errors of many types for a malformed message
+        # LangChain raises errors of many types for a malformed message.
+        with contextlib.suppress(Exception):
             return convert_to_messages([item])[0]
     return item if isinstance(item, BaseMessage) else None
 
@@ -76,7 +78,10 @@ def _message(item: Any) -> BaseMessage | None:
 def load_messages(
     saver: Reader, place: Place, record: Record, spec: object, *, with_writes: bool
 ) -> object:
-    """Return the value of the channel ``spec``. ``with_writes`` adds the output of finished tasks, as ``get_state`` does."""
+    """Return the value of the channel ``spec``.
+
+    ``with_writes`` adds the output of finished tasks, as ``get_state`` does.
+    """
     if not isinstance(spec, BaseChannel):
         return None
     if MESSAGES in record.channels:
@@ -97,9 +102,8 @@ def load_messages(
     if with_writes and (
         writes := [saver._load(write.value) for write in record.writes if write.channel == MESSAGES]
     ):
-        with contextlib.suppress(
-            Exception
-        ):  # writes that the reducer rejects fail the run, and never join the thread
+        # Writes that the reducer rejects fail the run, and never join the thread.
+        with contextlib.suppress(Exception):
             channel.update(writes)
             return channel.get()
     return value

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Accepts the calls that programs make to set up LangGraph's checkpointer and store for PostgreSQL."""
+"""Accepts the calls that set up LangGraph's checkpointer and store for PostgreSQL."""
 
 from __future__ import annotations
 
@@ -23,13 +23,18 @@ DATABASE = re.compile(
 
 
 def connect(conn_string: str) -> Hawser:
-    """Return a client for a connection string. An error never quotes a PostgreSQL string, which may contain a password."""
+    """Return a client for a connection string.
+
+    An error never quotes a PostgreSQL string, which may contain a password.
+    """
     if not isinstance(conn_string, str):
         raise TypeError(f"the connection string must be a string, not {type(conn_string).__name__}")
     if DATABASE.match(conn_string):
         raise Invalid(
-            'the connection string is for PostgreSQL; pass the URL of a Hawser node, such as "http://127.0.0.1:7480", or a '
-            'folder, such as "file:agents.hawser". To copy existing threads, run "python -m hawserdb.langgraph --help"'
+            "the connection string is for PostgreSQL; "
+            'pass the URL of a Hawser node, such as "http://127.0.0.1:7480", or a '
+            'folder, such as "file:agents.hawser". '
+            'To copy existing threads, run "python -m hawserdb.langgraph --help"'
         )
     return Hawser(conn_string)
 

@@ -13,23 +13,23 @@ from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
 from .labels import is_refused
 
-ASKS = "hawser.asks"  # the label that marks an agent as waiting for a person; its value is the question
+# The label that marks an agent as waiting for a person; its value is the question.
+ASKS = "hawser.asks"
 ANSWERED = "answered"  # the label of a version in which the cluster has stored an answer
-SERVED = "served"  # beside ASKS: the cluster must refuse answers, because they would start no run of the server
+# A label beside ASKS. It makes the cluster refuse answers, which would start no run of the server.
+SERVED = "served"
 MAX_QUESTION = 100  # characters of a question in a label
-QUESTION_FIELDS = (
-    "question",
-    "message",
-    "prompt",
-    "title",
-    "description",
-)  # fields that may contain the question
+# Fields that may contain the question.
+QUESTION_FIELDS = ("question", "message", "prompt", "title", "description")
 
 
 def with_question(
     labels: Mapping[str, str], writes: Sequence[tuple[str, Any]], *, is_secret: bool
 ) -> Mapping[str, str]:
-    """Return a checkpoint's labels after more writes. An interrupt adds the question, and a resume removes it."""
+    """Return a checkpoint's labels after more writes.
+
+    An interrupt adds the question, and a resume removes it.
+    """
     written = dict(writes)
     if INTERRUPT in written:
         return {**labels, ASKS: "" if is_secret else _summary(written[INTERRUPT])}
@@ -73,7 +73,10 @@ def _headline(value: Any) -> str:
 
 
 def _tool_calls(value: Any) -> list[tuple[str, Any]]:
-    """Return the names and arguments in a request of LangChain's approval middleware, or in HumanInterrupt values."""
+    """Return the names and arguments of the tool calls that an interrupt asks about.
+
+    They come from LangChain's approval middleware, or from HumanInterrupt values.
+    """
     if isinstance(value, Mapping) and isinstance(requests := value.get("action_requests"), list):
         key = "name"
     else:

@@ -1,14 +1,16 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Serializes and parses lists of chat messages, and reuses the results for the messages that have not changed.
+"""Serializes and parses lists of chat messages, and reuses the results for unchanged messages.
 
-The msgpack of a list is a header followed by the msgpack of each item. The cache maps a message's fingerprint to its
-msgpack and back. A fingerprint encodes the message's class name and fields directly, which is much cheaper than
-LangGraph's way through pydantic. The cache holds only bytes, so it shares no mutable object with the application, and
-a message that is changed in place gets another fingerprint.
+The msgpack of a list is a header followed by the msgpack of each item. The cache maps a message's
+fingerprint to its msgpack and back. A fingerprint encodes the message's class name and fields
+directly, which is much cheaper than LangGraph's way through pydantic. The cache holds only bytes,
+so it shares no mutable object with the application, and a message that is changed in place gets
+another fingerprint.
 
-The cache also has entries for groups of consecutive messages, so that a long list needs few steps in Python.
+The cache also has entries for groups of consecutive messages, so that a long list needs few steps
+in Python.
 """
 
 from __future__ import annotations
@@ -27,14 +29,13 @@ T = TypeVar("T")
 
 GROUP = 16  # messages in a group
 MAX_BYTES = 64 << 20  # memory of the cache, which all savers in the process share
-MAX_FINGERPRINT = (
-    32 << 10
-)  # bytes per message; a larger one is mostly text, which serializes as fast as it is compared
+# Bytes per message; a larger one is mostly text, which serializes as fast as it is compared.
+MAX_FINGERPRINT = 32 << 10
 OVERHEAD = 256  # approximate bytes of memory for an entry, without its contents
 
 _MSGPACK = "msgpack"
-# With these options, ormsgpack rejects the values that it would otherwise convert to another type. It still
-# converts a bytearray to bytes, but LangGraph's serializer does the same.
+# With these options, ormsgpack rejects the values that it would otherwise convert to another type.
+# It still converts a bytearray to bytes, but LangGraph's serializer does the same.
 _EXACT = (
     ormsgpack.OPT_PASSTHROUGH_DATACLASS
     | ormsgpack.OPT_PASSTHROUGH_DATETIME
@@ -46,9 +47,8 @@ _EXACT = (
 _CLASSES: dict[str, type[BaseMessage]] = {
     cls.__name__: cls for cls in (AIMessage, HumanMessage, SystemMessage, ToolMessage)
 }
-_NAMES = {
-    cls: name for name, cls in _CLASSES.items()
-}  # a subclass may have its own serializers and validators
+# A subclass may have its own serializers and validators.
+_NAMES = {cls: name for name, cls in _CLASSES.items()}
 _EXT8, _EXT16, _EXT32, _ARRAY16, _ARRAY32 = 0xC7, 0xC8, 0xC9, 0xDC, 0xDD  # type codes of msgpack
 
 
@@ -58,7 +58,7 @@ class _Entry:
     def __init__(self, fingerprint: bytes, data: bytes) -> None:
         self.fingerprint, self.data = fingerprint, data
         self.round_trips = False
-        """Whether parsing ``data`` is known to return the messages that ``fingerprint`` describes."""
+        """Whether ``data`` is known to parse to the messages that ``fingerprint`` describes."""
 
     @property
     def size(self) -> int:
@@ -67,9 +67,10 @@ class _Entry:
 
 
 class _Cache:
-    """Finds entries by fingerprint or by msgpack, whose first bytes differ. It keeps the two newest generations of entries.
+    """Finds entries by fingerprint or by msgpack, whose first bytes differ.
 
-    It needs no lock, because every entry is valid by itself, and a lost entry is computed again.
+    It keeps the two newest generations of entries. It needs no lock, because every entry is valid
+    by itself, and a lost entry is computed again.
     """
 
     def __init__(self) -> None:
@@ -118,7 +119,8 @@ class _ListWriter:
 
     def __init__(self, serde: SerializerProtocol) -> None:
         self._serde = serde
-        # A list that exceeds one generation would evict its own entries, so only its beginning uses the cache.
+        # A list that exceeds one generation would evict its own entries, so only its beginning uses
+        # the cache.
         self._budget = MAX_BYTES // 2
 
     def write(self, groups: list[list[Any]]) -> list[bytes] | None:
@@ -195,7 +197,7 @@ def _build(fingerprints: Iterable[bytes]) -> list[Any]:
 def _read(
     serde: SerializerProtocol, groups: Iterable[tuple[list[bytes], _Entry | None]]
 ) -> list[Any]:
-    """Return the items of groups, given the msgpack of each group's items and the group's cache entry."""
+    """Return the items of groups, given each group's msgpack and cache entry."""
     items: list[Any] = []
     known: list[bytes] = []  # the fingerprints of consecutive groups that need no parsing
     for parts, entry in groups:
@@ -210,7 +212,7 @@ def _read(
 
 
 def _parse(serde: SerializerProtocol, parts: list[bytes], entry: _Entry | None) -> list[Any]:
-    """Return the items of a group, and record in its entry whether :func:`_build` returns equal messages."""
+    """Return a group's items; note in its entry whether :func:`_build` returns equal messages."""
     if len(parts) > 1:
         items = _read(serde, [([part], _cache.get(part)) for part in parts])
     else:
@@ -231,7 +233,10 @@ def _list_header(count: int) -> bytes:
 
 
 def _split(data: bytes) -> list[bytes]:
-    """Return the items of a msgpack list of extension values, such as messages. Return no items for any other data."""
+    """Return the items of a msgpack list of extension values, such as messages.
+
+    Return no items for any other data.
+    """
     start = at = {_ARRAY16: 3, _ARRAY32: 5}.get(data[0], 1) if data else 0
     parts, size = [], len(data)
     while at + 2 < size:

@@ -25,8 +25,8 @@ from .saver import HawserSaver
 from .source import Entry, Source, Unreadable, verbatim
 from .values import dump
 
-# The label of a copied version, whose value is the digest of the source's entry. Later writes to that checkpoint keep the
-# label. Checkpoints that are created in Hawser do not have it.
+# The label of a copied version, whose value is the digest of the source's entry. Later writes to
+# that checkpoint keep the label. Checkpoints that are created in Hawser do not have it.
 COPIED = "copied"
 WORKERS = 4  # LangGraph threads that are processed concurrently
 
@@ -43,7 +43,10 @@ class Report:
     present: int = 0
     """Checkpoints that had been copied before."""
     removed: int = 0
-    """Old checkpoints that are no longer in Hawser, usually because of retention. They are skipped."""
+    """Old checkpoints that are no longer in Hawser, usually because of retention.
+
+    They are skipped.
+    """
     problems: list[str] = field(default_factory=list)
     """Messages about skipped threads, or about differences."""
 
@@ -56,9 +59,10 @@ def copy_threads(
     dry_run: bool = False,
     progress: Callable[[Report], None] = lambda _: None,
 ) -> Report:
-    """Copy the threads of a ``PostgresSaver`` or ``SqliteSaver`` with all their checkpoints, or those in ``threads``.
+    """Copy the threads of a ``PostgresSaver`` or ``SqliteSaver`` with all their checkpoints.
 
-    Call it again to resume, or to copy checkpoints that were added since. The source is not modified.
+    ``threads`` limits the copy to some threads. Call it again to resume, or to copy checkpoints
+    that were added since. The source is not modified.
     """
     copier = _Copier(source, target, progress)
     return copier.run(threads, lambda place: copier.copy(place, dry_run))
@@ -71,7 +75,10 @@ def verify_threads(
     threads: Collection[str] | None = None,
     progress: Callable[[Report], None] = lambda _: None,
 ) -> Report:
-    """Compare each checkpoint of the source with its copy. The report lists the differences in ``problems``."""
+    """Compare each checkpoint of the source with its copy.
+
+    The report lists the differences in ``problems``.
+    """
     copier = _Copier(source, target, progress)
     return copier.run(threads, copier.compare)
 
@@ -93,14 +100,17 @@ class _Copier:
         self._is_stopped = False
 
     def run(self, threads: Collection[str] | None, work: Callable[[Place], None]) -> Report:
-        """Call ``work`` for each thread and subgraph, and return the report. None selects all threads."""
+        """Call ``work`` for each thread and subgraph, and return the report.
+
+        None selects all threads.
+        """
         many(() if threads is None else threads, "threads")
         self.report.total = self.source.count(threads)
         self.report.problems = [
             f"the source has no thread {id!r}"
             for id in threads or ()  # noqa: A001
             if not self.source.count([id])
-        ]  # noqa: A001, RUF100
+        ]
         places = self.source.places(threads)
         with ThreadPoolExecutor(WORKERS) as pool:
             workers = [pool.submit(self._work, places, work) for _ in range(WORKERS)]
@@ -134,7 +144,7 @@ class _Copier:
             self._progress(self.report)
 
     def copy(self, place: Place, is_dry: bool) -> None:
-        """Copy the checkpoints of a place that are missing, or that have changed since they were copied."""
+        """Copy the checkpoints of a place that are missing, or have changed since their copy."""
         log = self.target._log(place)
         existing: dict[str, str | None] = {}
         for version in _versions(self.target.hawser, log.agent.name):
@@ -147,7 +157,8 @@ class _Copier:
         }
         if wanted and None in existing.values():
             raise HawserError(
-                "the thread has changed in both Hawser and the source since it was copied, so it was skipped; "
+                "the thread has changed in both Hawser and the source since it was copied, "
+                "so it was skipped; "
                 "to use the source's version, delete the thread in Hawser first"
             )
         if wanted and _is_javascript(self.source.read(place, entries[-1].id)):
@@ -179,8 +190,8 @@ class _Copier:
             original.checkpoint["channel_values"],
             original.checkpoint["channel_versions"],
         )
-        # A channel with the parent's version reuses the parent's value. Mark channels without a value as new, so that they stay
-        # empty.
+        # A channel with the parent's version reuses the parent's value. Mark channels without a
+        # value as new, so that they stay empty.
         empty = {name: version for name, version in versions.items() if name not in values}
         put = self.target._put(
             place.config(entry.parent), original.checkpoint, original.metadata, empty, is_moved=True
@@ -234,7 +245,8 @@ class _Copier:
         if missing:
             self._note(
                 problems=[
-                    f"{_name(place)}: {len(missing)} checkpoints are missing, starting with {missing[0]}"
+                    f"{_name(place)}: {len(missing)} checkpoints are missing, "
+                    f"starting with {missing[0]}"
                 ]
             )
         self._note(removed=len(left) - len(missing))
@@ -270,7 +282,10 @@ class _Copier:
 
 
 def _is_javascript(original: CheckpointTuple | None) -> bool:
-    """Report whether LangGraph.js saved a checkpoint. Its versions are numbers, as Python's were only long before format 4."""
+    """Report whether LangGraph.js saved a checkpoint.
+
+    Its versions are numbers. Python used numbers only long before format 4.
+    """
     versions = (
         original.checkpoint["channel_versions"].values()
         if original and original.checkpoint["v"] >= 4

@@ -22,7 +22,8 @@ from .._leases.hold import Hold
 QUEUE_LEVEL = 4
 POLL = 0.5  # seconds between two checks of the runs
 MAX_IDLE = 30.0  # seconds without a run after which the lease is ended
-RETRY = 5.0  # seconds after which a cluster that has refused the lease, or has no queues, is asked again
+# Seconds after which a cluster that has refused the lease, or has no queues, is asked again.
+RETRY = 5.0
 
 log = logging.getLogger("hawserdb")
 
@@ -37,7 +38,7 @@ def has_queues(db: Hawser) -> bool:
 
 
 def monitor_of(db: Hawser, ttl: float) -> RunMonitor:
-    """Return the monitor that this process's savers share if they have the same cluster, credentials and TTL."""
+    """Return the monitor of this process's savers with the same cluster, credentials and TTL."""
     key = os.getpid(), json.dumps(db._transport.settings(), sort_keys=True, default=str), ttl
     return _monitors.setdefault(key, RunMonitor(db, ttl))
 
@@ -50,13 +51,19 @@ class Polled(Protocol):
 
 
 class RunMonitor:
-    """The lease of a process, and the thread that polls its runs. Both end when the process has been idle for a while."""
+    """The lease of a process, and the thread that polls its runs.
+
+    Both end when the process has been idle for a while.
+    """
 
     def __init__(self, db: Hawser, ttl: float) -> None:
         self._db, self._ttl = db, ttl
         self.pid = os.getpid()
         self.hold: Hold | None = None
-        """The lease. After a loss, a new object holds the same lease id, so the labels of all threads stay valid."""
+        """The lease.
+
+        After a loss, a new object holds the same lease id, so the labels of all threads stay valid.
+        """
         self._has_queues = False
         self._retry_at = 0.0
         self._opening = threading.RLock()
@@ -91,15 +98,17 @@ class RunMonitor:
         return self._has_queues
 
     def lease(self) -> Hold | None:
-        """Return the lease, and open it if necessary. The result is None or a lost lease if the cluster refuses."""
+        """Return the lease, and open it if necessary.
+
+        The result is None or a lost lease if the cluster refuses.
+        """
         with self._opening:
             if (not self.hold or self.hold.left <= 0) and now() >= self._retry_at:
                 try:
                     self._open()
                 except HawserError as error:
-                    if (
-                        not self.hold
-                    ):  # otherwise the next poll retries, because runs depend on the lease
+                    # With a lease, the next poll retries, because runs depend on that lease.
+                    if not self.hold:
                         self._back_off(error)
             return self.hold
 
@@ -118,9 +127,8 @@ class RunMonitor:
             query={"ttl_ms": int(1000 * self._ttl), "instance": self._db.instance},
             timeout=self._ttl,
         )
-        if (
-            self.hold
-        ):  # the lease may still have been open, in which case only a renewal restarts its TTL
+        if self.hold:
+            # The lease may still have been open, in which case only a renewal restarts its TTL.
             self.hold._lose("it was opened again")
             sent = now()
             if call(

@@ -49,7 +49,10 @@ def may_have_expired(labels: Mapping[str, str], now: float) -> bool:
 
 
 class NamespaceItems:
-    """Reads and changes the items of a namespace, safely with concurrent writers. Each save stores ``labels``."""
+    """Reads and changes the items of a namespace, safely with concurrent writers.
+
+    Each save stores ``labels``.
+    """
 
     def __init__(self, agent: Agent, clock: Callable[[], float]) -> None:
         self._agent, self._clock = agent, clock
@@ -124,7 +127,10 @@ class NamespaceItems:
         )
 
     def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
-        """Apply ``edit`` to the newest items, and save them. Return the number of changes that ``edit`` reports."""
+        """Apply ``edit`` to the newest items, and save them.
+
+        Return the number of changes that ``edit`` reports.
+        """
         with self._lock:
             for attempt in range(1, MAX_CONFLICTS + 1):
                 items = dict(self.read())
@@ -148,7 +154,8 @@ class NamespaceItems:
                     ):
                         raise
                     if is_restored:
-                        self._agent.head = 0  # the next read loads the items, even if their version has the same number
+                        # The next read loads the items, even if their version has the same number.
+                        self._agent.head = 0
                 else:
                     self._items = items
                     break

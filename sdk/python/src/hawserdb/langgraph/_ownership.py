@@ -38,9 +38,8 @@ class Ownership:
 
     @contextlib.contextmanager
     def _own(self) -> Iterator[Owned]:
-        if takeover := current_takeover(
-            self._log
-        ):  # waiting for the claim that the caller holds would deadlock
+        if takeover := current_takeover(self._log):
+            # Waiting for the claim that the caller holds would deadlock.
             yield takeover.grant.own
             return
         with held(self._hold, self._timeout), self._write():

@@ -3,9 +3,10 @@
 
 """Makes the stream of a thread equal the thread.
 
-The rule: readers show each answer of the thread as one committed step, in the thread's order. Any other step is reset,
-unless it is the preview of a task that no checkpoint covers yet. Steps and answers are compared by their text, because
-nodes copy a model's text into new messages, and guardrails change a text under the same id.
+The rule: readers show each answer of the thread as one committed step, in the thread's order. Any
+other step is reset, unless it is the preview of a task that no checkpoint covers yet. Steps and
+answers are compared by their text, because nodes copy a model's text into new messages, and
+guardrails change a text under the same id.
 """
 
 from __future__ import annotations
@@ -51,23 +52,29 @@ class NamedText(TextStream):
 
 
 class Reconciler:
-    """Reconciles a stream for one run, or for one ``update_state``. ``channel`` is the graph's channel of messages, or None."""
+    """Reconciles a stream for one run, or for one ``update_state``.
+
+    ``channel`` is the graph's channel of messages, or None.
+    """
 
     def __init__(self, saver: Reader, log: CheckpointLog, channel: object) -> None:
         self._saver, self._log, self._shown, self._channel = saver, log, log.shown, channel
         self._writer = StreamWriter(lambda: log.agent, LINGER)
         self._outputs: list[Output] = []  # of the current comparison
-        self._expired: list[
-            bytes
-        ] = []  # the digests of the thread's first answers, whose events have expired
+        # The digests of the thread's first answers, whose events have expired.
+        self._expired: list[bytes] = []
         self.withheld: set[bytes] = set()
-        """The digests of the answers that are not sent yet, because a later node may redact them."""
+        """The digests of the answers that are held back, because a later node may redact them."""
         self.has_messages = channel is not None
         """Whether the last checkpoint had a list of messages."""
 
     @contextlib.contextmanager
     def _locked(self) -> Iterator[None]:
-        """Hold the stream's lock. A failure does not fail the caller, whose checkpoint is saved; the next comparison repairs it."""
+        """Hold the stream's lock.
+
+        A failure does not fail the caller, whose checkpoint is saved; the next comparison repairs
+        it.
+        """
         try:
             with self._shown.lock:
                 yield
@@ -80,7 +87,10 @@ class Reconciler:
             logging.getLogger("hawserdb").warning(message, self._log.place.thread, error)
 
     def begin(self, record: Record, *, continues: bool, has_input: bool) -> None:
-        """Show the checkpoint at which a run starts. ``continues`` means that the run keeps the checkpoint's finished tasks."""
+        """Show the checkpoint at which a run starts.
+
+        ``continues`` means that the run keeps the checkpoint's finished tasks.
+        """
         with self._locked():
             self._find_expired(record, has_input=has_input)
             self.show(
@@ -91,7 +101,10 @@ class Reconciler:
             )
 
     def advance(self, id: str, check: Callable[[], None]) -> None:  # noqa: A002
-        """Show a checkpoint that a run has just saved. ``check`` raises ConcurrentRun if the run has lost the thread."""
+        """Show a checkpoint that a run has just saved.
+
+        ``check`` raises ConcurrentRun if the run has lost the thread.
+        """
         with self._locked():
             self._shown.read(self._log.agent)
             check()
@@ -106,12 +119,14 @@ class Reconciler:
         self.settle(lambda record: self.show(record, previews=0, with_writes=True))
 
     def settle(self, show: Callable[[Record], bool]) -> None:
-        """Call ``show`` with the newest checkpoint until it changes nothing. Another process may write at the same time."""
+        """Call ``show`` with the newest checkpoint until it changes nothing.
+
+        Another process may write at the same time.
+        """
         with self._locked():
             for _ in range(MAX_ROUNDS):
-                self._shown.read(
-                    self._log.agent
-                )  # first, so that the thread is at least as new as the stream
+                # Read the stream first, so that the thread is at least as new as the stream.
+                self._shown.read(self._log.agent)
                 if not (record := self._log.read(None)) or not show(record):
                     return
 
@@ -120,8 +135,8 @@ class Reconciler:
     ) -> bool:
         """Apply the rule once, and report whether that has changed the stream.
 
-        The previews of the next ``previews`` steps of the graph stay. ``withholds`` adds no text that readers have not
-        seen, because another run has saved it, and may have withheld it.
+        The previews of the next ``previews`` steps of the graph stay. ``withholds`` adds no text
+        that readers have not seen, because another run has saved it, and may have withheld it.
         """
         metadata, answers = (
             self._saver._load(record.metadata),
@@ -156,7 +171,11 @@ class Reconciler:
         )
 
     def _find_expired(self, record: Record, *, has_input: bool) -> None:
-        """Read the stream. If it is truncated, the answers before its first answer have expired, and are not sent again."""
+        """Read the stream.
+
+        If it is truncated, the answers before its first answer have expired, and are not sent
+        again.
+        """
         self._shown.trim()
         self._shown.read(self._log.agent)
         if self._shown.is_truncated and (answers := self._answers(record, with_writes=False)):
@@ -170,9 +189,8 @@ class Reconciler:
 
     def _wanted(self, answers: Sequence[Answer], *, withholds: bool) -> list[Answer]:
         """Return the answers that have not expired and are not withheld."""
-        rest = iter(
-            self._expired
-        )  # each search continues after the previous match, and skips the removed answers
+        # Each search continues after the previous match, and skips the removed answers.
+        rest = iter(self._expired)
         self._expired = [
             *itertools.takewhile(
                 lambda digest: digest in rest, (answer.digest for answer in answers)
@@ -193,7 +211,10 @@ class Reconciler:
     def _show_answers(
         self, answers: Sequence[Answer], steps: Sequence[Step], spared: set[Step]
     ) -> None:
-        """Keep the steps that show the first answers, and send the other answers. A stream can add a step only at its end."""
+        """Keep the steps that show the first answers, and send the other answers.
+
+        A stream can add a step only at its end.
+        """
         kept: list[Step] = []
         moved: dict[bytes, str] = {}  # an answer that is sent again keeps the name of its step
         names = set(self._shown.steps)
@@ -216,7 +237,10 @@ class Reconciler:
             self._write(name, answer.text).commit()
 
     def _show_tasks(self, steps: Sequence[Step], last: int) -> None:
-        """For a graph without messages, commit the text of the tasks up to the step ``last``, and reset the other steps."""
+        """Commit the text of the tasks up to the step ``last``, and reset the other steps.
+
+        This is for a graph without messages.
+        """
         for step in steps:
             if step.number is not None and step.number <= last:
                 self._commit(step)
@@ -235,9 +259,8 @@ class Reconciler:
 
     def _reset(self, step: Step) -> None:
         output = self._write(step.name)
-        if (
-            step.was_reset
-        ):  # an open page still shows the expired step, and only a step with a chunk gets a reset
+        if step.was_reset:
+            # An open page still shows the expired step, and only a step with a chunk gets a reset.
             output.add(b'""')
         step.was_reset = True
         output.reset()

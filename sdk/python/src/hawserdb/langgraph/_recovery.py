@@ -21,10 +21,16 @@ def is_restored(info: AgentInfo) -> bool:
 
 
 def is_undeleted(info: AgentInfo, number: int) -> bool:
-    """Report whether an agent was deleted and undeleted at a version. The deletion has used the next number."""
+    """Report whether an agent was deleted and undeleted at a version.
+
+    The deletion has used the next number.
+    """
     return bool(info.version and info.version.number == number < info.head)
 
 
 def is_expiry_paused(hawser: Hawser, prefix: str) -> bool:
-    """Report whether the cluster has paused retention after a restore. No time to live ends during that pause."""
+    """Report whether the cluster has paused retention after a restore.
+
+    No time to live ends during that pause.
+    """
     return "paused_until" in hawser.call("GET", "retention", query={"prefix": prefix}).json()

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The arguments of a run, which its checkpoints store for the process that resumes it. TypeScript uses the same format."""
+"""The arguments of a run, which its checkpoints store for the process that resumes it.
+
+TypeScript uses the same format.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,9 @@ from .record import Record, Value
 from .values import dump, load
 
 RESUMED_ID = "__hawser_request"  # in the config of a resumed run: the id of its request
-UNSTORED = "__hawser_unstored"  # in ``configurable``: the keys that checkpoints must not contain, not even by name
+# The key in ``configurable`` that lists the keys that checkpoints must not contain, not even by
+# name.
+UNSTORED = "__hawser_unstored"
 SECTIONS = ("configurable", "metadata")
 THREAD_ID = ("configurable", "thread_id")
 OPTIONS = ("recursion_limit", "max_concurrency", "run_name")
@@ -33,15 +38,17 @@ SIDES = ("before", "after")
 INTERNAL = (PRIVATE_PREFIX, "__hawser_")
 SCALARS = (str, int, float, bool, type(None))
 LEAVES = (*SCALARS, uuid.UUID, datetime.date, datetime.datetime, decimal.Decimal)
-SECRET = re.compile(
-    "^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE
-)  # includes LangGraph's words for traces
+# This includes the words that LangGraph uses to filter traces.
+SECRET = re.compile("^__|key|token|secret|password|auth|credential|cookie", re.IGNORECASE)
 MAX_DEPTH = 16  # of nested lists and dicts
 
 
 @dataclass(frozen=True)
 class Request:
-    """The arguments of one call of ``invoke`` or ``stream``. A takeover keeps the request of the run that it resumes."""
+    """The arguments of one call of ``invoke`` or ``stream``.
+
+    A takeover keeps the request of the run that it resumes.
+    """
 
     id: str
     turn: int = 0
@@ -56,13 +63,19 @@ class Request:
     """The answers that the run has received, by the ids of their interrupts."""
     context: Any = None
     context_type: str = ""
-    """The name of the context's class, if the run had a context. ``context`` is None unless it is stored."""
+    """The name of the context's class, if the run had a context.
+
+    ``context`` is None unless it is stored.
+    """
     omitted: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The keys of ``configurable`` and ``metadata`` whose values are not stored."""
     replaced: Sequence[str] = ()
-    """The omitted values with which the call has replaced defaults of the graph, as "SECTION.KEY"."""
+    """The omitted values that have replaced defaults of the graph, as "SECTION.KEY"."""
     replay: str = ""
-    """If the run started at an explicit checkpoint, the id before which its subgraphs look up their memory."""
+    """The id before which the run's subgraphs look up their memory.
+
+    It is set if the run started at an explicit checkpoint.
+    """
 
     @classmethod
     def of(cls, loop: Loop, serde: SerializerProtocol, *, store_context: bool) -> Request:
@@ -121,16 +134,18 @@ class Request:
     def config_for(self, thread: str) -> RunnableConfig:
         """Return the config that resumes the request on a thread."""
         configurable = {**self.config.get("configurable", {}), RESUMED_ID: self.id}
-        if (
-            str(configurable.get("thread_id")) != thread
-        ):  # a fork has another id; otherwise a number stays a number
+        if str(configurable.get("thread_id")) != thread:
+            # A fork has another id. An equal id is not replaced, so that a number keeps its type.
             configurable["thread_id"] = thread
         if self.durability:
             configurable[DURABILITY] = self.durability
         return cast("RunnableConfig", {**self.config, "configurable": configurable})
 
     def with_answers(self, given: object, writes: Sequence[PendingWrite]) -> Request:
-        """Return the request with the answers in ``Command(resume=given)``, or by default with the answer in ``writes``."""
+        """Return the request with the answers in ``Command(resume=given)``.
+
+        By default the answer comes from ``writes``.
+        """
         if is_by_id(given):
             return replace(self, answers=cast("Mapping[str, Any]", given))
         if given is None:
@@ -160,10 +175,13 @@ class Request:
             id: answers[id]
             for task, id in _questions(writes)  # noqa: A001
             if id in answers and used.get(task) != [answers[id]]
-        }  # noqa: A001, RUF100
+        }
 
     def restore(self, loop: Loop, *, is_secret: bool) -> None:
-        """Give the request's arguments to a starting run, or raise CannotResume. The run's own values and context have priority."""
+        """Give the request's arguments to a starting run, or raise CannotResume.
+
+        The run's own values and context have priority.
+        """
         config = loop.config
         for section, keys in self.omitted.items():
             if key := next(
@@ -171,12 +189,14 @@ class Request:
             ):
                 name = "a key" if is_secret else repr(key[:100])
                 raise CannotResume(
-                    f"the value of {name} in {section} is not stored, because it is an object or may be a secret"
+                    f"the value of {name} in {section} is not stored, "
+                    "because it is an object or may be a secret"
                 )
         for name in (name for names in self.breakpoints.values() for name in names):
             if name != "*" and name not in loop.nodes:
                 raise CannotResume(
-                    f"the run has a breakpoint at the node {name[:100]!r}, which the graph no longer has"
+                    f"the run has a breakpoint at the node {name[:100]!r}, "
+                    "which the graph no longer has"
                 )
         if self.context_type and loop.context is None:
             if self.context is None:
@@ -186,9 +206,8 @@ class Request:
                     f"the run's context is no longer a valid {self.context_type[:100]}"
                 )
             loop.context = self.context
-        is_bare = (
-            RESUMED_ID not in config["configurable"]
-        )  # the config is not from config_for, so defaults fill its gaps
+        # The config is not from config_for, so defaults fill its gaps.
+        is_bare = RESUMED_ID not in config["configurable"]
         for section in SECTIONS:
             for key, value in self.config.get(section, {}).items():
                 if key not in config[section] or (is_bare and loop.uses_default(section, key)):
@@ -203,7 +222,10 @@ class Request:
             loop.set_breakpoints(side, [*self.breakpoints.get(side, ()), *own])
 
     def _is_supplied(self, loop: Loop, section: str, key: str) -> bool:
-        """Report whether a starting run has a value for an omitted key. A default that the request has replaced does not count."""
+        """Report whether a starting run has a value for an omitted key.
+
+        A default that the request has replaced does not count.
+        """
         if f"{section}.{key}" in self.replaced and loop.uses_default(section, key):
             return False
         return key in map(str, loop.config.get(section, {}))
@@ -227,7 +249,7 @@ def without_unstored(config: Any) -> Any:
 
 
 def is_by_id(answer: object) -> bool:
-    """Report whether LangGraph reads the argument of ``Command(resume=...)`` as a map from the ids of interrupts to answers."""
+    """Report whether LangGraph reads ``Command(resume=...)`` as answers by interrupt id."""
     return isinstance(answer, dict) and all(
         isinstance(key, str) and re.fullmatch("[0-9a-f]{32}", key) for key in answer
     )
@@ -252,7 +274,10 @@ def _questions(writes: Sequence[PendingWrite]) -> list[tuple[str, str]]:
 
 
 def is_storable(serde: SerializerProtocol, key: object, value: object) -> bool:
-    """Report whether an entry of a config may be stored. LangGraph itself stores scalars, unless their key begins with "__"."""
+    """Report whether an entry of a config may be stored.
+
+    LangGraph itself stores scalars, unless their key begins with "__".
+    """
     if not isinstance(key, str) or key.startswith("__"):
         return False
     return type(value) in SCALARS or (

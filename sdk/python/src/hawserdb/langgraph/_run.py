@@ -46,19 +46,21 @@ from .record import Record, Value
 
 IDLE_POLLS = 4  # consecutive polls without a read after which a stream counts as abandoned
 DEFAULT_NAME = "LangGraph"  # the name of a graph that was compiled without one
-TOPIC_TAG = (
-    "v2:"  # release 0.3.0 does not claim topics with this tag; it would ignore the run's request
-)
+# Release 0.3.0 does not claim topics with this tag; it would ignore the run's request.
+TOPIC_TAG = "v2:"
 
 
 def topics_of(name: str | None) -> tuple[str, str]:
-    """Return the topics of the queues for the crashed threads of a graph with this name: of this release, and of 0.3.0."""
+    """Return the queue topics for the crashed threads of a graph: this release's and 0.3.0's."""
     topic = "" if not name or name == DEFAULT_NAME else label_of(name)
     return TOPIC_TAG + topic, topic
 
 
 class Run:
-    """A run of a root graph. It keeps the thread's lock, and the lease in the thread's labels, while it is in progress."""
+    """A run of a root graph.
+
+    It keeps the thread's lock, and the lease in the thread's labels, while it is in progress.
+    """
 
     def __init__(
         self,
@@ -79,36 +81,35 @@ class Run:
         self.has_new_answer = False
         """Whether the run is the first one to receive an answer from the console."""
         self.is_takeover = takeover is not None
-        self._origin = ""  # the checkpoint whose tasks the run continues, if it does not begin with a new checkpoint
+        # The checkpoint whose tasks the run continues, if it does not begin with a new checkpoint.
+        self._origin = ""
         self._saves_command = False  # whether the run begins by saving the writes of a Command
-        self._expected: tuple[
-            str, ...
-        ] = ()  # the ids that the newest checkpoint can have if no other writer has saved one
+        # The ids that the newest checkpoint can have if no other writer has saved one.
+        self._expected: tuple[str, ...] = ()
         self._purges = log.purges  # the purges of the thread before the run's first read
-        self._ended_tasks: tuple[str, dict[str, str]] = (
-            "",
-            {},
-        )  # a checkpoint, and the first channel that each task has written
+        # A checkpoint, and the first channel that each task has written.
+        self._ended_tasks: tuple[str, dict[str, str]] = "", {}
         self._has_open_tasks = False  # whether some task of that checkpoint has not ended
         self.stream: GraphStream | None = None
         self.lock: Hold | None = None
         """The lock of ``writers="one"``."""
         self.hold: Hold | None = None
-        """The lease under which the run has last saved. It is None if the cluster cannot take over threads."""
+        """The lease under which the run has last saved.
+
+        It is None if the cluster cannot take over threads.
+        """
         self.is_idle = False
         """Whether the caller has stopped reading the run's stream."""
         self.is_superseded = False
         """Whether another process has saved the thread after this run lost its lease."""
-        self._is_claimed = (
-            False  # whether ``hold`` is a claim on the thread, which needs no monitoring
-        )
+        # Whether ``hold`` is a claim on the thread, which needs no monitoring.
+        self._is_claimed = False
         self._has_begun = self._has_ended = False
         self._resumed_at = ""  # the checkpoint at which this run has taken over
         self._position: object = None
         self._idle_polls = 0
-        self._must_continue = (
-            False  # whether the run has stopped being idle, and the next poll must restore its lock
-        )
+        # Whether the run has stopped being idle, and the next poll must restore its lock.
+        self._must_continue = False
         self._was_running = False  # whether the thread had work left when the run became idle
         self._unsaved: dict[str, str] | None = None  # the labels that must still replace the lease
         handler = _AsyncEnd(self) if isinstance(loop.manager, AsyncRunManager) else _End(self)
@@ -133,7 +134,10 @@ class Run:
         store_context: bool,
         is_secret: bool,
     ) -> None:
-        """Record the arguments of the run, which has read its first checkpoint. A resumed run gets the stored arguments instead."""
+        """Record the arguments of the run, which has read its first checkpoint.
+
+        A resumed run gets the stored arguments instead.
+        """
         assert self._loop  # noqa: S101
         loop, takeover, where = self._loop, self._takeover, self._loop.config["configurable"]
         self._expected, self._purges = (self._log.newest,), self._log.purges
@@ -162,7 +166,7 @@ class Run:
         self.request, self.stored = request, request.dump(serde)
 
     def _is_answered(self, record: Record | None) -> bool:
-        """Report whether the console has answered the question of a stored request, and no run has received the answer."""
+        """Report whether the console has answered a stored request, and no run has the answer."""
         if (
             not record
             or not record.request
@@ -213,9 +217,10 @@ class Run:
         return (log.root or log) is self._log
 
     def check(self, *, refresh: bool = False) -> None:
-        """Raise ConcurrentRun if the run must yield to another writer, or CheckpointGone if its thread was purged.
+        """Raise ConcurrentRun if the run must yield to another writer.
 
-        ``refresh`` first loads the thread, if another writer is possible.
+        Raise CheckpointGone if its thread was purged. ``refresh`` first loads the thread, if
+        another writer is possible.
         """
         if refresh and (self.is_resumed or self.is_takeover or self.is_in_doubt):
             self._log.refresh()
@@ -230,14 +235,17 @@ class Run:
         raise self._overtaken()
 
     def advance(self, id: str) -> bool:  # noqa: A002
-        """Record that the run saves a checkpoint, and report whether no other writer has saved one since the run began."""
+        """Record that the run saves a checkpoint.
+
+        Report whether it is the only writer that has saved one since the run began.
+        """
         is_alone = self._log.newest in (*self._expected, id)
         if is_alone:
             self._expected = self._log.newest, id
         return is_alone
 
     def continues(self, id: str, task: str) -> bool:  # noqa: A002
-        """Report whether the writes of a task make an existing checkpoint part of this run's request."""
+        """Report whether a task's writes make an existing checkpoint part of this request."""
         return id == self._origin and (task == NULL_TASK or not self._saves_command)
 
     def has_asked(self, id: str) -> bool:  # noqa: A002
@@ -247,7 +255,10 @@ class Run:
     def is_waiting(
         self, record: Record, task: str, channels: Sequence[str], tasks: set[str] | None
     ) -> bool:
-        """Record the writes of a task, and report whether each of the step's ``tasks`` has finished or waits for an answer."""
+        """Record the writes of a task.
+
+        Report whether each of the step's ``tasks`` has finished or waits for an answer.
+        """
         if task == NULL_TASK or not tasks:
             return False
         if self._ended_tasks[0] != record.id:
@@ -294,7 +305,10 @@ class Run:
                 self.finish()
 
     def labels(self, newest: str) -> dict[str, str]:
-        """Return the labels of a version that this run saves. A new checkpoint resets the count of takeovers."""
+        """Return the labels of a version that this run saves.
+
+        A new checkpoint resets the count of takeovers.
+        """
         assert self.hold  # noqa: S101
         resumes = self._takeover.resumes + 1 if self._takeover and newest == self._resumed_at else 0
         hold = self.hold if self._is_claimed else self._monitor.hold or self.hold
@@ -366,7 +380,7 @@ class Run:
                 self._log.status.proceed()
 
     def _continue(self) -> None:
-        """Take the lock and label the thread again, because the caller has continued to read the stream."""
+        """Take the lock and label the thread again, because the caller reads the stream again."""
         with self._log.status.lock:
             self.wake()
             if self._has_ended or self.is_idle:
@@ -374,9 +388,8 @@ class Run:
             self._must_continue = False
         if old := self.lock:
             self.lock = Hold(old._db, "locks", old.name, old.ttl, {"capacity": 1})
-            with contextlib.suppress(
-                ConcurrentRun
-            ):  # if the other run advances the thread, this run fails at its next checkpoint
+            # If the other run advances the thread, this run fails at its next checkpoint.
+            with contextlib.suppress(ConcurrentRun):
                 self.acquire_lock(0)
         try:
             if self._was_running:
@@ -386,7 +399,10 @@ class Run:
                 self.finish()
 
     def end(self, error: BaseException | None) -> bool:
-        """Record the end of the run, and report whether the caller must call ``finish``, which waits for nodes."""
+        """Record the end of the run, and report whether the caller must call ``finish``.
+
+        That call waits for the cluster's nodes.
+        """
         loop, self._loop = self._loop, None
         if not loop:
             return False
@@ -397,12 +413,12 @@ class Run:
             and self._has_open_tasks
             and self.has_asked(self._log.newest)
         ):
-            status = DRAINED  # LangGraph reports only the question if it drains a subgraph in the same step
+            # LangGraph reports only the question if it drains a subgraph in the same step.
+            status = DRAINED
         labels = {STATUS: status}
         takeover = self._takeover
-        if (
-            error and self._log.is_served
-        ):  # a sync node can outlive its run, and must not save under the server's next claim
+        if error and self._log.is_served:
+            # A sync node can outlive its run, and must not save under the server's next claim.
             self.is_superseded = True
         if status in (EXITED, DRAINED):
             resumes = (
@@ -413,7 +429,8 @@ class Run:
             labels = running_labels(self._prefix, self._topic, NO_LEASE, resumes)
         if takeover:
             takeover.is_drained = status == DRAINED
-            # Leave the claim's lease in the labels, so that the thread is due again unless another writer has continued it.
+            # Leave the claim's lease in the labels, so that the thread is due again unless another
+            # writer has continued it.
             self.is_superseded = self.is_superseded or (
                 status == FAILED and takeover.grant.own.hold.left <= 0
             )
@@ -425,16 +442,18 @@ class Run:
 
     def _status_after(self, error: BaseException) -> str:
         is_interrupted = isinstance(error, (asyncio.CancelledError, KeyboardInterrupt))
-        if isinstance(error, SystemExit) or (
-            is_interrupted and self._takeover
-        ):  # a takeover has no caller that could abandon it
+        if isinstance(error, SystemExit) or (is_interrupted and self._takeover):
+            # A takeover has no caller that could abandon it.
             return EXITED
         if type(error).__name__ == "GraphDrained":
             return DRAINED
         return FAILED if isinstance(error, Exception) else CANCELLED
 
     def _leave(self, labels: dict[str, str], *, is_idle: bool) -> None:
-        """Stop counting as a run in progress. If no other run remains, ``labels`` replace the lease."""
+        """Stop counting as a run in progress.
+
+        If no other run remains, ``labels`` replace the lease.
+        """
         status = self._log.status
         with status.lock:
             if is_idle and self._has_ended:
@@ -457,7 +476,10 @@ class Run:
                 )
 
     def finish(self) -> None:
-        """Remove the lease from the thread's labels, and release the lock. After an outage, the monitor retries."""
+        """Remove the lease from the thread's labels, and release the lock.
+
+        After an outage, the monitor retries.
+        """
         with contextlib.suppress(HawserError):
             self._release()
             self._monitor.remove(self)

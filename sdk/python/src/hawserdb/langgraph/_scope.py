@@ -1,11 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Follows the root graph and each subgraph of a run, and makes them continue as the interrupted run would have.
+"""Makes the root graph and each subgraph continue as the interrupted run would have.
 
-To LangGraph, every resumed run is a person's request: it passes the breakpoint at which it starts, counts its steps from
-zero, and offers the last answer again. Each checkpoint therefore has a label with the request that has saved it. A request
-has approved the checkpoints that existed before it, and none of its own.
+To LangGraph, every resumed run is a person's request: it passes the breakpoint at which it starts,
+counts its steps from zero, and offers the last answer again. Each checkpoint therefore has a label
+with the request that has saved it. A request has approved the checkpoints that existed before it,
+and none of its own.
 """
 
 from __future__ import annotations
@@ -24,20 +25,23 @@ from .place import Place
 from .record import Record
 
 SCOPE = PRIVATE_PREFIX + "hawser_scope"  # the key in a run's config
-REQUEST = "request"  # the label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph
+# The label "ID/TURN/STEP": the request that has saved a checkpoint, and the last step of its graph.
+REQUEST = "request"
 BREAKPOINT = "breakpoint"  # the label of a checkpoint that follows a node in interrupt_after
 WRITES_WAIT = 0.02  # seconds that a checkpoint waits for the writes that it has overtaken
 
 
 class Scope:
-    """One call of a graph or subgraph. LangGraph passes it in the config to each save, and to the graph's subgraphs."""
+    """One call of a graph or subgraph.
+
+    LangGraph passes it in the config to each save, and to the graph's subgraphs.
+    """
 
     def __init__(self, run: Run, place: Place, loop: Loop) -> None:
         parent = scope_of(loop.config) if place.ns else None
         self.run, self.place = run, place
-        self._is_unapproved: bool = bool(
-            parent and parent._is_unapproved
-        )  # whether the request has saved the first checkpoint
+        # Whether the request has saved the first checkpoint.
+        self._is_unapproved: bool = bool(parent and parent._is_unapproved)
         self.progress = Progress(loop)
         self.newest = ""
         """The id of the last checkpoint that this call has passed to the saver."""
@@ -56,7 +60,8 @@ class Scope:
     def wait_for_writes(self, parent: str | None) -> None:
         """Wait for the first writes of the step after ``parent``, which has ended.
 
-        LangGraph submits them before the next checkpoint, but to another thread. Late writes would cost up to two more saves.
+        LangGraph submits them before the next checkpoint, but to another thread. Late writes would
+        cost up to two more saves.
         """
         if parent and parent == self.newest:
             with self._has_written:
@@ -77,7 +82,10 @@ class Scope:
         return record.labels.get(REQUEST, "").partition("/")[0] == self.run.request.id
 
     def resume(self, loop: Loop, record: Record, saved: CheckpointTuple) -> CheckpointTuple:
-        """Prepare a resumed run to continue this graph from a checkpoint, and return the checkpoint as the run must see it."""
+        """Prepare a resumed run to continue this graph from a checkpoint.
+
+        Return the checkpoint as the run must see it.
+        """
         request, writes, is_own = (
             self.run.request,
             saved.pending_writes or [],
@@ -97,7 +105,8 @@ class Scope:
             )
         if self.run.has_new_answer:
             return saved
-        # An answer without an id would go to the next question, even if the interrupted run has already used that answer.
+        # An answer without an id would go to the next question, even if the interrupted run has
+        # already used that answer.
         loop.configure(RESUME_MAP, request.unused_answers(writes))
         return saved._replace(
             pending_writes=[write for write in writes if write[:2] != (NULL_TASK, RESUME)]

@@ -15,12 +15,14 @@ from .._base.errors import HawserError
 from .._store.agent import Agent
 from .._store.stream_writer import well_formed
 
-MESSAGE = "message:"  # begins the name of a step that no task has streamed; LangGraph forbids a colon in the name of a node
-TASK = re.compile(
-    r" (\d+)(?:\.\d+)*(?: / |$)"
-)  # finds the root graph's step number in the name of a task
+# Begins the name of a step that no task has streamed; LangGraph forbids a colon in the name of a
+# node.
+MESSAGE = "message:"
+# Finds the root graph's step number in the name of a task.
+TASK = re.compile(r" (\d+)(?:\.\d+)*(?: / |$)")
 OLDEST = "-1"  # the offset of a stream's oldest event
-MAX_COMMITS = 10_000  # after this many commits the stream is read again, which drops the steps that have expired
+# After this many commits the stream is read again, which drops the steps that have expired.
+MAX_COMMITS = 10_000
 
 
 def digest_of(text: str) -> bytes:
@@ -29,14 +31,20 @@ def digest_of(text: str) -> bytes:
 
 
 class Step:
-    """A step of the stream. ``number`` is the step of the root graph in which a task has streamed it, or None."""
+    """A step of the stream.
+
+    ``number`` is the step of the root graph in which a task has streamed it, or None.
+    """
 
     def __init__(self, name: str, number: int | None) -> None:
         self.name, self.number = name, number
         self.hash = hashlib.sha256()
         self.is_committed = False
         self.was_reset = False
-        """Whether this process has sent a reset. The cluster ignores the reset of a step whose chunks have expired."""
+        """Whether this process has sent a reset.
+
+        The cluster ignores the reset of a step whose chunks have expired.
+        """
 
     @property
     def digest(self) -> bytes:
@@ -45,7 +53,10 @@ class Step:
 
 
 class Shown:
-    """The steps of one stream that a saver has written. It keeps no text. Its users hold ``lock``."""
+    """The steps of one stream that a saver has written.
+
+    It keeps no text. Its users hold ``lock``.
+    """
 
     def __init__(self) -> None:
         self.lock = threading.Lock()

@@ -1,11 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Derives the labels that report whether a thread has a run in progress. The TypeScript package writes the same labels.
+"""Derives the labels that report whether a thread has a run in progress.
 
-Every save of a run carries the id of a lease, and the save of its last checkpoint omits that id. If the lease ends
-first, the cluster makes the thread due. A run that ends normally therefore needs no additional save. A run that
-streams keeps its lease until the stream equals the thread, so that a takeover sends the events that a crash has lost.
+The TypeScript package writes the same labels. Every save of a run carries the id of a lease, and
+the save of its last checkpoint omits that id. If the lease ends first, the cluster makes the thread
+due. A run that ends normally therefore needs no additional save. A run that streams keeps its lease
+until the stream equals the thread, so that a takeover sends the events that a crash has lost.
 """
 
 from __future__ import annotations
@@ -22,16 +23,15 @@ from .record import Value
 
 LEASE = "hawser.lease"  # the lease of the process that runs the thread
 CRASHED = "hawser.crashed"  # the number of crashes after which the thread is no longer resumed
-DECLINED = (
-    "hawser.declined"  # beside CRASHED: the reason for which the run's arguments cannot be restored
-)
-UNSAVED = "unsaved"  # beside LEASE: the newest checkpoint belongs to another request than the run in progress
+# A label beside CRASHED: the reason why the run's arguments cannot be restored.
+DECLINED = "hawser.declined"
+# A label beside LEASE: the newest checkpoint belongs to another request than the run in progress.
+UNSAVED = "unsaved"
 RESUMES = "resumes"  # the number of takeovers since the newest checkpoint
 STATUS = "status"  # how the last run has ended
 DONE, WAITING, FAILED, CANCELLED = "done", "waiting", "failed", "cancelled"
-EXITED = (
-    "exited"  # the process is exiting, so the thread is due at once; this status is never stored
-)
+# The process is exiting, so the thread is due at once; this status is never stored.
+EXITED = "exited"
 DRAINED = "drained"  # like EXITED, but the run does not count as a crash
 NO_LEASE = "0" * 32  # the id of a lease that is never open
 
@@ -60,7 +60,10 @@ class ThreadRun(Protocol):
 
 
 class ThreadStatus:
-    """The runs of this process on one thread. The status describes the thread's newest checkpoint."""
+    """The runs of this process on one thread.
+
+    The status describes the thread's newest checkpoint.
+    """
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
@@ -68,9 +71,8 @@ class ThreadStatus:
         self.runs: list[ThreadRun] = []
         self.lease = ""
         """The lease that this process may have left in the labels of the newest version."""
-        self._stop: tuple[str, dict[str, str]] | None = (
-            None  # the checkpoint at which the runs have stopped, and its labels
-        )
+        # The checkpoint at which the runs have stopped, and its labels.
+        self._stop: tuple[str, dict[str, str]] | None = None
 
     def active(self) -> ThreadRun | None:
         """Return the newest run that is in progress and has a lease."""
@@ -84,7 +86,7 @@ class ThreadStatus:
         )
 
     def stop(self, id: str, labels: dict[str, str]) -> None:  # noqa: A002
-        """Use ``labels`` instead of a run's labels for as long as ``id`` is the newest checkpoint."""
+        """Use ``labels`` instead of a run's labels while ``id`` is the newest checkpoint."""
         self._stop = id, labels
 
     def stopped_at(self, id: str) -> dict[str, str] | None:  # noqa: A002
@@ -102,13 +104,19 @@ class ThreadStatus:
         self._stop = None
 
     def wake(self) -> None:
-        """Detect the idle runs that have continued. Such a run may save its last checkpoint before the next poll."""
+        """Detect the idle runs that have continued.
+
+        Such a run may save its last checkpoint before the next poll.
+        """
         with self.lock:
             for run in self.runs:
                 run.wake()
 
     def labels(self, newest: str, request: Value | None = None) -> dict[str, str]:
-        """Return the labels for the next version, whose newest checkpoint has the id ``newest`` and stores ``request``."""
+        """Return the labels for the next version.
+
+        Its newest checkpoint has the id ``newest``, and stores ``request``.
+        """
         with self.lock:
             run, stopped = self.active(), self.stopped_at(newest)
             if stopped is not None and not (run and run.stream and STATUS in stopped):
@@ -131,13 +139,19 @@ class ThreadStatus:
                 run.confirm()
 
     def on_foreign_save(self) -> None:
-        """Record a save of another process. That process may have taken over each run that has lost its lease."""
+        """Record a save of another process.
+
+        That process may have taken over each run that has lost its lease.
+        """
         with self.lock:
             for run in self.runs:
                 run.is_superseded = run.is_superseded or run.is_in_doubt or run.is_takeover
 
     def on_change(self, writer: ThreadRun | None) -> None:
-        """Record a change by a run of this process, or by ``update_state``. A takeover yields to every other writer."""
+        """Record a change by a run of this process, or by ``update_state``.
+
+        A takeover yields to every other writer.
+        """
         with self.lock:
             for run in self.runs:
                 run.is_superseded = run.is_superseded or (run.is_takeover and run is not writer)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Streams the text of a run's models as a preview, and has the stream reconciled with each checkpoint of the run."""
+"""Streams the text of a run's models as a preview, which each checkpoint then corrects."""
 
 from __future__ import annotations
 
@@ -31,10 +31,8 @@ from .compat import NULL_TASK, Loop, tasks_after
 from .record import Record
 
 NAMESPACE = "langgraph_checkpoint_ns"  # the key in a call's metadata that identifies its task
-MAX_WAIT, POLL = (
-    600.0,
-    0.01,
-)  # seconds for which chunks wait for the first checkpoint of a thread, and between two checks
+# Seconds for which chunks wait for the first checkpoint of a thread, and between two checks.
+MAX_WAIT, POLL = 600.0, 0.01
 
 
 class _Task(NamedText):
@@ -46,7 +44,10 @@ class _Task(NamedText):
 
 
 class GraphStream(BaseCallbackHandler):
-    """Follows the tasks of one run of a root graph. Async graphs call its methods on a thread, so they may wait."""
+    """Follows the tasks of one run of a root graph.
+
+    Async graphs call its methods on a thread, so they may wait.
+    """
 
     raise_error = True
     ignore_llm = ignore_chat_model = ignore_agent = ignore_retriever = ignore_custom_event = True
@@ -64,14 +65,13 @@ class GraphStream(BaseCallbackHandler):
         self._lock = threading.Lock()  # guards the collections below
         self._tasks: dict[str, _Task] = {}  # the running tasks, by namespace
         self._namespaces: dict[UUID, str] = {}  # of the running tasks
-        self._finished: dict[
-            str, Output
-        ] = {}  # of the tasks that have streamed and succeeded, by name
+        # The outputs of the tasks that have streamed and succeeded, by name.
+        self._finished: dict[str, Output] = {}
         tokens = TokenHandler(self._calls_of, lambda text: reconciler.withheld.add(digest_of(text)))
         loop.add_handlers(self, tokens, inherited=True)
 
     def begin(self, record: Record | None, *, continues: bool) -> None:
-        """Reconcile the stream with the checkpoint at which the run starts, before any task streams."""
+        """Reconcile the stream with the run's first checkpoint, before any task streams."""
         self._first = self._log.newest
         if record:
             self._reconciler.begin(record, continues=continues, has_input=self._has_input)
@@ -86,12 +86,14 @@ class GraphStream(BaseCallbackHandler):
         return task.calls if task else None
 
     def _agent(self) -> Agent:
-        """Return the handle for the next append. Raise ConcurrentRun if another process has taken over the thread."""
+        """Return the handle for the next append.
+
+        Raise ConcurrentRun if another process has taken over the thread.
+        """
         log, end = self._log, now() + MAX_WAIT
         with blocking():
-            while not (
-                log.agent.head or self._has_ended.wait(POLL) or now() > end
-            ):  # the first checkpoint creates the agent
+            # The first checkpoint creates the agent.
+            while not (log.agent.head or self._has_ended.wait(POLL) or now() > end):
                 pass
             if log.status.is_in_doubt:
                 log.refresh()
@@ -111,15 +113,20 @@ class GraphStream(BaseCallbackHandler):
             ):
                 return
             path = "".join(f".{index}" for index in _indexes(metadata.get("langgraph_path", ())))
-            name = f"{self._prefix(namespace)}{metadata.get('langgraph_node')} {metadata.get('langgraph_step')}{path}"
+            name = (
+                f"{self._prefix(namespace)}{metadata.get('langgraph_node')} "
+                f"{metadata.get('langgraph_step')}{path}"
+            )
             self._tasks[namespace], self._namespaces[run_id] = _Task(self._writer, name), namespace
-        if (
-            self._is_resumed
-        ):  # an earlier run may have streamed for this task, and this attempt may stream nothing
+        if self._is_resumed:
+            # An earlier run may have streamed for this task, and this attempt may stream nothing.
             Output(self._writer, name).reset()
 
     def _prefix(self, namespace: str) -> str:
-        """Return the names of the tasks around a task. Task ids would not do: they change if a crash loses a checkpoint."""
+        """Return the names of the tasks around a task.
+
+        Task ids would not do: they change if a crash loses a checkpoint.
+        """
         outer = namespace.rpartition("|")[0]
         if task := self._tasks.get(outer):
             return task.name + " / "
@@ -142,9 +149,8 @@ class GraphStream(BaseCallbackHandler):
     def _end_task(self, task: _Task, error: BaseException | None) -> None:
         output = task.output
         output.is_closed = True
-        if error and not isinstance(
-            error, GraphBubbleUp
-        ):  # interrupts and commands to a parent graph are not failures
+        if error and not isinstance(error, GraphBubbleUp):
+            # Interrupts and commands to a parent graph are not failures.
             self._discard(task)
             return
         if error and not isinstance(error, ParentCommand):
@@ -152,16 +158,19 @@ class GraphStream(BaseCallbackHandler):
         if not output.has_chunks:
             return
         if self._log.agent.head:
-            block(
-                self._writer.flush()
-            )  # LangGraph saves the task's writes next, and then never repeats the task
+            # LangGraph saves the task's writes next, and then never repeats the task.
+            block(self._writer.flush())
             output.check()
         if not isinstance(error, GraphInterrupt):
             with self._lock:
                 self._finished[task.name] = output
 
     def _discard(self, task: _Task) -> None:
-        """Reset a task. Also reset its subgraphs, if a checkpoint can restore the text of the nodes that do not run again."""
+        """Reset a task.
+
+        Also reset its subgraphs, if a checkpoint can restore the text of the nodes that do not run
+        again.
+        """
         with self._lock:
             names = [
                 name
@@ -175,7 +184,10 @@ class GraphStream(BaseCallbackHandler):
                 output.reset()
 
     def end(self, error: BaseException | None) -> None:
-        """Reconcile the stream with the thread, whose writes are saved by now, and wait until all events are stored."""
+        """Reconcile the stream with the thread, and wait until all events are stored.
+
+        The thread's writes are saved by now.
+        """
         if self._has_ended.is_set() or self._first is None:
             return
         self._has_ended.set()
@@ -183,9 +195,8 @@ class GraphStream(BaseCallbackHandler):
             abandoned = [*self._tasks.values()]
         for task in abandoned:
             self._discard(task)
-        if (
-            not error and not self._reconciler.has_messages
-        ):  # no checkpoint covers the tasks beside an interrupt
+        if not error and not self._reconciler.has_messages:
+            # No checkpoint covers the tasks beside an interrupt.
             for output in self._finished.values():
                 if not (step := self._log.shown.steps.get(output.step)) or not step.is_committed:
                     output.commit()
@@ -197,13 +208,15 @@ class GraphStream(BaseCallbackHandler):
             self._reconciler.settle(self._show_last)
 
     def _show_last(self, record: Record) -> bool:
-        """Show the newest checkpoint. If another writer has saved it, only repair the effects of this run's late events."""
+        """Show the newest checkpoint.
+
+        If another writer has saved it, only repair the effects of this run's late events.
+        """
         is_own = not self._run.is_superseded and (
             record.id == self._first or record.request == self._run.stored
         )
-        if tasks := tasks_after(
-            self._loop(), record.id
-        ):  # LangGraph ignores the writes of a node that a deploy has removed
+        if tasks := tasks_after(self._loop(), record.id):
+            # LangGraph ignores the writes of a node that a deploy has removed.
             record = replace(
                 record,
                 writes=tuple(

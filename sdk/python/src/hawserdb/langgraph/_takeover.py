@@ -56,7 +56,10 @@ class Saver(Reader, Protocol):
 
 
 class Takeover:
-    """A claim on a crashed thread. The claim excludes other takeovers, but does not fence ordinary runs."""
+    """A claim on a crashed thread.
+
+    The claim excludes other takeovers, but does not fence ordinary runs.
+    """
 
     def __init__(self, saver: Saver, grant: Grant) -> None:
         self._saver, self.grant = saver, grant
@@ -67,13 +70,16 @@ class Takeover:
         self.has_begun = False
         """Whether a run has started under this takeover."""
         self.is_drained = False
-        """Whether LangGraph has drained the run, which indicates that this process is about to exit."""
+        """Whether LangGraph has drained the run, a sign that this process is about to exit."""
         self.config: RunnableConfig = {}
         self.channels: list[str] = []
         """The channels that the newest checkpoint has updated."""
 
     def open(self) -> bool:
-        """Make the saver write under the claim, and report whether the thread must be resumed. Always call ``close``."""
+        """Make the saver write under the claim, and report whether the thread must be resumed.
+
+        Always call ``close``.
+        """
         own, version, saver = self.grant.own, self.grant.version, self._saver
         place = place_at(saver._prefix, own.name)
         if (
@@ -85,9 +91,8 @@ class Takeover:
             postpone(own, RETRY)  # the agent belongs to another kind of worker
             return False
         thread = saver._logs[own.name]
-        if (
-            thread.status.active() or thread.is_taken_over
-        ):  # this process was only paused, and its run continues
+        if thread.status.active() or thread.is_taken_over:
+            # This process was only paused, and its run continues.
             postpone(own, RETRY)
             return False
         self._log, thread.is_taken_over = thread, True
@@ -119,16 +124,19 @@ class Takeover:
         return True
 
     def is_outdated(self, head: int) -> bool:
-        """Report whether another writer has saved the thread between the claim and the start of the run."""
+        """Report whether another writer saved the thread between the claim and the run's start."""
         return not self.has_begun and head != self.grant.version.number
 
     def enter(self) -> RunnableConfig:
-        """Assign the runs of the calling context to this takeover, and return the thread's config."""
+        """Assign the calling context's runs to this takeover, and return the thread's config."""
         _current.set(self)
         return self.config
 
     def begin(self) -> None:
-        """Count the attempt before any node runs. The save also stops a former process that was only paused."""
+        """Count the attempt before any node runs.
+
+        The save also stops a former process that was only paused.
+        """
         assert self._log  # noqa: S101
         if not self._log.relabel(at=self.grant.version.number):
             raise ConcurrentRun(f"another process has continued thread {self._log.place.thread!r}")
@@ -152,7 +160,10 @@ class Takeover:
 
 
 def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeover, None, None]:
-    """Yield open takeovers of the ``wanted`` topics, by default of all, until no thread is due or a run is drained."""
+    """Yield open takeovers until no thread is due or a run is drained.
+
+    ``wanted`` selects the topics, by default all.
+    """
     check_release()
     queues = [
         queue
@@ -162,9 +173,8 @@ def takeovers(saver: Saver, wanted: Collection[str] | None) -> Generator[Takeove
     # A thread counts as running until the lease of its dead process has expired.
     end = now() + (saver._ttl + 1 if any(queue["running"] for queue in queues) else 0)
     claimer, seen = Claimer(saver.hawser, saver._prefix, saver._ttl), set[tuple[str, int]]()
-    with (
-        contextlib.ExitStack() as skipped
-    ):  # keep the claims of skipped threads, which would otherwise be due again at once
+    # Keep the claims of skipped threads, which would otherwise be due again at once.
+    with contextlib.ExitStack() as skipped:
         for i in range(0, len(queues), MAX_TOPICS):
             topics = [Topic(queue["topic"]) for queue in queues[i : i + MAX_TOPICS]]
             while (
@@ -197,7 +207,7 @@ def decline(thread: CheckpointLog, version: int, error: CannotResume) -> None:
 
 
 def end_runs_under(thread: CheckpointLog, claim: Hold) -> None:
-    """End the runs that are left when a claim is released, such as a stream that was not read to its end."""
+    """End the runs that remain at the release of a claim, such as a partly read stream."""
     for run in tuple(thread.status.runs):
         if run.hold is claim and run.end(GeneratorExit()):
             run.finish()

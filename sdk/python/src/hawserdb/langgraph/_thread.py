@@ -41,23 +41,24 @@ RESTORED = "hawser.archive"  # the label of a version that was restored from an 
 MAX_CACHED = 4  # records that a log caches
 LOOKAHEAD = 32  # records that a listing reads ahead to sort late writes
 MAX_CONFLICTS = 100
-BATCH_WAIT = (
-    0.2  # seconds that early writes wait for their checkpoint, so that both are saved together
-)
-INPUT_WAIT = (
-    0.01  # seconds that the first checkpoint of a run waits for its writes, for the same reason
-)
-CARRY_WAIT = 0.02  # seconds that the writes of a step's only task wait for the next checkpoint, which then carries them
-MAX_CARRIED = (
-    64 << 10
-)  # bytes of carried writes, which count towards the size limit of their carrier
+# Seconds that early writes wait for their checkpoint, so that both are saved together.
+BATCH_WAIT = 0.2
+# Seconds that the first checkpoint of a run waits for its writes, for the same reason.
+INPUT_WAIT = 0.01
+# Seconds that the writes of a step's only task wait for the next checkpoint, which then carries
+# them.
+CARRY_WAIT = 0.02
+# Bytes of carried writes, which count towards the size limit of their carrier.
+MAX_CARRIED = 64 << 10
 MAX_REMOVED = 512  # versions per call
 
 
 class Change:
-    """A change to one record. ``apply`` receives the record, or None if it does not exist, and returns the new record.
+    """A change to one record.
 
-    ``apply`` is called again after a conflict with another process. It returns its argument to change nothing.
+    ``apply`` receives the record, or None if it does not exist, and returns the new record.
+    ``apply`` is called again after a conflict with another process. It returns its argument to
+    change nothing.
     """
 
     def __init__(
@@ -78,7 +79,10 @@ class Change:
         self.held: HeldWrites | None = None
         """For a checkpoint, the writes of its parent that it should carry."""
         self.delay: Wait | None = None
-        """If it is set, the caller waits for it before saving, because another caller will probably save the change."""
+        """A wait before the caller saves, because another caller will probably save the change.
+
+        None means no wait.
+        """
         self.tagging: Tagging | None = None
         """New tags for the thread."""
         self.is_done = False
@@ -86,7 +90,7 @@ class Change:
 
 
 class HeldWrites(NamedTuple):
-    """A queued change that only adds writes to a record, and the function that returns these writes."""
+    """A queued change that only adds writes to a record, and the function that returns them."""
 
     change: Change
     serialize: Callable[[], Sequence[Write]]
@@ -105,12 +109,13 @@ class HeldWrites(NamedTuple):
 class CheckpointLog:
     """The records of one thread or subgraph.
 
-    Each change to a record creates a version that is labelled with the record's id. The newest version with an id
-    is therefore the current form of that record. Changes to one record are applied in the order in which they were
-    queued, and changes that are queued together are saved together.
+    Each change to a record creates a version that is labelled with the record's id. The newest
+    version with an id is therefore the current form of that record. Changes to one record are
+    applied in the order in which they were queued, and changes that are queued together are saved
+    together.
 
-    Retention always keeps the newest version. So after a change to any other record, the log saves the newest
-    checkpoint again.
+    Retention always keeps the newest version. So after a change to any other record, the log saves
+    the newest checkpoint again.
     """
 
     def __init__(self, agent: Agent, place: Place) -> None:
@@ -120,7 +125,10 @@ class CheckpointLog:
         self.root: CheckpointLog | None = None
         """For a subgraph, the log of its thread. The owner of a thread also owns its subgraphs."""
         self.is_served = False
-        """Whether the thread belongs to the LangGraph server. It then gets no lease label, so ``resume`` ignores it."""
+        """Whether the thread belongs to the LangGraph server.
+
+        It then gets no lease label, so ``resume`` ignores it.
+        """
         self.newest = ""
         """The greatest checkpoint id, or "" for none."""
         self.last = ""
@@ -128,7 +136,10 @@ class CheckpointLog:
         self.deleted = ""
         """The greatest id before the thread was deleted. Late writes up to this id are dropped."""
         self.purged = ""
-        """The greatest id before the thread was purged. A checkpoint that continues such an id is rejected."""
+        """The greatest id before the thread was purged.
+
+        A checkpoint that continues such an id is rejected.
+        """
         self.purges = 0
         """The number of purges that have removed a version which this log knew."""
         self.is_purged = False
@@ -142,34 +153,38 @@ class CheckpointLog:
         self.is_taken_over = False
         """Whether this process holds the claim by which it resumes the thread after a crash."""
         self._unchecked = 0  # the version for which the check for a purge has failed
-        self._is_covered = (
-            False  # whether this log has saved another record after the newest checkpoint
-        )
+        # Whether this log has saved another record after the newest checkpoint.
+        self._is_covered = False
         self._records: dict[str, Record] = {}  # cached records, as of version agent.head
         self._changes: list[Change] = []
-        self._offsets: Mapping[
-            str, int
-        ] = {}  # the positions of large channels in the state that this log saved last
+        # The positions of large channels in the state that this log saved last.
+        self._offsets: Mapping[str, int] = {}
 
     def enqueue(self, change: Change) -> None:
-        """Queue a change. The caller must then call ``wait``, or wait for the change's delay and call ``save``."""
+        """Queue a change.
+
+        The caller must then call ``wait``, or wait for the change's delay and call ``save``.
+        """
         if change.may_be_early or change.expects_writes:
             change.delay = Wait(BATCH_WAIT if change.may_be_early else INPUT_WAIT)
-        self._changes.append(
-            change
-        )  # before the check, so that a concurrent save either finds the change or affects the check
+        # Append before the check, so that a concurrent save either finds the change or affects the
+        # check.
+        self._changes.append(change)
         if change.delay and not self._is_early(change):
             change.delay = None
 
     def hold(self, change: Change) -> None:
-        """Queue writes as ``enqueue`` does, for the next checkpoint to carry. If it does not, their caller saves them."""
+        """Queue writes as ``enqueue`` does, for the next checkpoint to carry.
+
+        If it does not, their caller saves them.
+        """
         change.is_held, change.delay = True, Wait(CARRY_WAIT)
         self._changes.append(change)
         if any(other.id == change.id and other is not change for other in self._changes.copy()):
             change.delay = None  # the writes can share the save of their own checkpoint
 
     def _is_early(self, change: Change) -> bool:
-        """Report whether a change has arrived before its counterpart: writes before their checkpoint, or the reverse."""
+        """Report whether writes have arrived before their checkpoint, or the reverse."""
         if not self._is_known or change.id <= self.last:
             return False
         return all(
@@ -185,7 +200,10 @@ class CheckpointLog:
         self.save(change)
 
     def save(self, change: Change) -> None:
-        """Save a change with all queued changes to the same record, unless another caller has done so. Raise its error."""
+        """Save a change with all queued changes to its record, and raise the change's error.
+
+        Nothing is saved if another caller has saved the change.
+        """
         if not change.is_done:
             with self._lock:
                 if not change.is_done:
@@ -194,7 +212,10 @@ class CheckpointLog:
             raise change.error
 
     def _save_queued(self, id: str) -> None:  # noqa: A002
-        """Save the queued changes to a record. Held writes that are too large for it are saved first."""
+        """Save the queued changes to a record.
+
+        Held writes that are too large for it are saved first.
+        """
         group = [change for change in self._changes.copy() if change.id == id]
         held = next(
             (change.held for change in group if change.held and not change.held.change.is_done),
@@ -212,9 +233,10 @@ class CheckpointLog:
                 delay.end()
 
     def copy(self, record: Record, tags: Sequence[str] = ()) -> None:
-        """Save a record from another log. If this log already has the checkpoint, add only the missing writes.
+        """Save a record from another log.
 
-        If the save creates the agent, the agent gets ``tags``.
+        If this log already has the checkpoint, add only the missing writes. If the save creates the
+        agent, the agent gets ``tags``.
         """
 
         def apply(_log: CheckpointLog, existing: Record | None) -> Record:
@@ -235,15 +257,13 @@ class CheckpointLog:
         try:
             self.status.wake()
             self._repeat(group, held)
-            if (
-                not self._changes
-            ):  # otherwise the last queued change saves the newest checkpoint again
+            # If changes are queued, the last of them saves the newest checkpoint again.
+            if not self._changes:
                 self._resave_newest()
         except Exception as failure:
             error, self._is_known = failure, False
-        except (
-            BaseException
-        ):  # such as KeyboardInterrupt, which must not be raised in other threads
+        except BaseException:
+            # An error such as KeyboardInterrupt must not be raised in other threads.
             error, self._is_known = (
                 OutcomeUnknown("the process was interrupted during a save"),
                 False,
@@ -263,9 +283,8 @@ class CheckpointLog:
         """Apply changes to the current record and save it, retrying after conflicts."""
         purges = self.root.purges if self.root else 0
         for attempt in range(MAX_CONFLICTS):
-            if not self._is_known or (
-                self.deleted and not self.agent.head
-            ):  # a deleted thread may have been undeleted
+            if not self._is_known or (self.deleted and not self.agent.head):
+                # A deleted thread may have been undeleted.
                 self.refresh(after_conflict=attempt > 0)
             before = record = self.find(group[0].id)
             for change in group:
@@ -310,8 +329,8 @@ class CheckpointLog:
     def _follow_purged_root(self, root: CheckpointLog, purges: int) -> None:
         """Purge a new subgraph, and raise CheckpointGone, if its thread was purged during the run.
 
-        The check follows the save, so that either the purge finds the subgraph or this check finds the purge.
-        ``purges`` is the thread's count before the save.
+        The check follows the save, so that either the purge finds the subgraph or this check finds
+        the purge. ``purges`` is the thread's count before the save.
         """
         with root._lock:
             version, is_known = root.agent.head, root.purges != purges
@@ -331,7 +350,10 @@ class CheckpointLog:
         return False
 
     def _check_purge(self, version: int) -> None:
-        """Record a purge if one has removed ``version``, which the cached fields describe. A later call repeats a failed check."""
+        """Record a purge if one has removed ``version``, which the cached fields describe.
+
+        A later call repeats a failed check.
+        """
         self._unchecked, self._is_known = self._unchecked or version, False
         if self._unchecked and self._is_version_purged(self._unchecked):
             self.purged = self.deleted = max(self.deleted, self.last)
@@ -341,7 +363,8 @@ class CheckpointLog:
     def purge_error(self) -> CheckpointGone:
         """Return the error of a save that is based on a purged version."""
         error = CheckpointGone(
-            f"thread {self.place.thread!r} was purged, so a run cannot continue from its checkpoints"
+            f"thread {self.place.thread!r} was purged, "
+            "so a run cannot continue from its checkpoints"
         )
         error.reason_code, error.advice = (
             PURGED,
@@ -377,11 +400,12 @@ class CheckpointLog:
         request: Value | None = None,
         run: ThreadRun | None = None,
     ) -> bool:
-        """Save the newest checkpoint again with the current status, and report whether it was saved.
+        """Save the newest checkpoint again with the current status; report whether it was saved.
 
-        Nothing is saved if another process saves first, if ``at`` is given and is not the newest version, or if the
-        newest version has the labels in ``unless``. ``request`` replaces the checkpoint's request. A save for ``run`` is
-        skipped if that run has ended or was superseded, because the thread may then belong to a takeover.
+        Nothing is saved if another process saves first, if ``at`` is given and is not the newest
+        version, or if the newest version has the labels in ``unless``. ``request`` replaces the
+        checkpoint's request. A save for ``run`` is skipped if that run has ended or was superseded,
+        because the thread may then belong to a takeover.
         """
         with self._lock:
             if unless and unless.items() <= self.newest_labels().items():
@@ -403,7 +427,10 @@ class CheckpointLog:
             return True
 
     def give_up(self, at: int, labels: dict[str, str]) -> bool:
-        """Replace the status with ``labels``, unless the thread has changed since version ``at``. Report whether it was saved."""
+        """Replace the status with ``labels``, unless the thread has changed since version ``at``.
+
+        Report whether it was saved.
+        """
         with self._lock:
             self.status.stop(self.newest, labels)
             try:
@@ -412,7 +439,7 @@ class CheckpointLog:
                 self.status.proceed()
 
     def replace_lease(self, labels: dict[str, str]) -> None:
-        """Replace this process's lease in the labels of the newest version, unless another run has started."""
+        """Replace this process's lease in the newest labels, unless another run has started."""
         with self._lock:
             lease = self.status.lease
             if not lease or self.status.active():
@@ -437,7 +464,8 @@ class CheckpointLog:
         newest = max(self.newest, record.id) if record.checkpoint else self.newest
         state = pack(self.place, record, newest, last)
         self.size = len(state)
-        # The newest version must carry the thread's open question, even if it stores a late write to an old checkpoint.
+        # The newest version must carry the thread's open question, even if it stores a late write
+        # to an old checkpoint.
         current = record if record.id >= newest else self.find(newest)
         question = current.labels.get(ASKS) if current else None
         labels = {
@@ -468,7 +496,9 @@ class CheckpointLog:
         with self._lock:
             head = self.agent.head
             if self.root and _differ_in_generation(self.agent, self.root.agent):
-                self._is_known = False  # the cluster was restored, and would reject a save that builds on the cached version
+                # The cluster was restored, and would reject a save that builds on the cached
+                # version.
+                self._is_known = False
             try:
                 stored = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
@@ -485,9 +515,8 @@ class CheckpointLog:
                 self.is_purged = False
                 if head != self.agent.head:
                     self.status.on_foreign_save()
-                is_writing = (
-                    after_conflict or self.status.runs
-                )  # a new thread may have the name of a purged one
+                # A new thread may have the name of a purged one.
+                is_writing = after_conflict or self.status.runs
                 self._check_purge(head if head != self.agent.head and is_writing else 0)
                 self.newest, self.last, self.size = stored.newest, stored.last, stored.size
                 self.place = self.place.resolve(stored.place)
@@ -497,7 +526,10 @@ class CheckpointLog:
             self._is_known, self._is_covered = True, False
 
     def _check_newest(self) -> None:
-        """Fall back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names."""
+        """Fall back to the newest checkpoint that exists.
+
+        A fork, or retention, can omit the one that the state names.
+        """
         if self.newest and not self.find(self.newest):
             records = (
                 self.find(version.id) for version in newest_first(self.agent._db, self.agent.name)
@@ -507,7 +539,10 @@ class CheckpointLog:
             )
 
     def _load(self, **which: Any) -> Unpacked:
-        """Load a state. After a timeout, look up the state's size, and retry if that size needs a longer timeout."""
+        """Load a state.
+
+        After a timeout, look up the state's size, and retry if that size needs a longer timeout.
+        """
         try:
             return self.agent._load(unpack, wait=time_for(self.size), **which)
         except Unavailable as error:
@@ -553,13 +588,13 @@ class CheckpointLog:
     def read(self, id: str | None) -> Record | None:  # noqa: A002
         """Return the current record of a checkpoint, by default of the newest checkpoint."""
         with self._lock:
-            # The reader of a stream can get a task's update, and read or edit the state, while the task's writes are held.
+            # The reader of a stream can get a task's update, and read or edit the state, while the
+            # task's writes are held.
             if any(change.is_held and change.id == self.newest for change in self._changes.copy()):
                 self._save_queued(self.newest)
             self.refresh()
-            if (
-                id and id != self.newest
-            ):  # the record may have been removed, which creates no version
+            if id and id != self.newest:
+                # The record may have been removed, which creates no version.
                 self._records.pop(id, None)
             if not id:
                 self._check_newest()
@@ -583,19 +618,24 @@ class CheckpointLog:
                 self.refresh()
                 if not self.agent.head:
                     return
-                with contextlib.suppress(
-                    Conflict, NotFound
-                ):  # another process changed or deleted the agent first
+                # Another process changed or deleted the agent first.
+                with contextlib.suppress(Conflict, NotFound):
                     self._as_owner(lambda: self.agent.delete())
                 self._is_known = False
 
     def remove(self, is_gone: Callable[[dict[str, Any]], bool]) -> None:
-        """Remove each record that has a version for which ``is_gone`` is true. Delete the agent if no record remains."""
+        """Remove each record that has a version for which ``is_gone`` is true.
+
+        Delete the agent if no record remains.
+        """
         with self._lock:
             self._as_owner(lambda: self._remove(is_gone))
 
     def _as_owner(self, work: Callable[[], T]) -> T:
-        """Call ``work``, and retry it under a claim if the agent is fenced. The claim fails if another process owns the agent."""
+        """Call ``work``, and retry it under a claim if the agent is fenced.
+
+        The claim fails if another process owns the agent.
+        """
         try:
             return work()
         except Fenced:
@@ -675,8 +715,8 @@ class RecordVersion(NamedTuple):
 def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[RecordVersion]:  # noqa: A002
     """Yield the records of an agent, or only the record ``id``, in descending order of ids.
 
-    The versions are read lazily. They are ordered by id except for late writes, so the function reads LOOKAHEAD
-    records ahead to sort them.
+    The versions are read lazily. They are ordered by id except for late writes, so the function
+    reads LOOKAHEAD records ahead to sort them.
     """
     seen: set[str] = set()
     ahead: list[RecordVersion] = []
@@ -701,7 +741,10 @@ def newest_first(hawser: Client, name: str, id: str | None = None) -> Iterator[R
 
 
 def _carrier_of(hawser: Client, name: str, id: str) -> int:  # noqa: A002
-    """Return the version that carries the writes of a record, or 0. A rollback to the record undoes its carrier."""
+    """Return the version that carries the writes of a record, or 0.
+
+    A rollback to the record undoes its carrier.
+    """
 
     def newest(label: str) -> int:
         return next(
@@ -717,7 +760,7 @@ def _carrier_of(hawser: Client, name: str, id: str) -> int:  # noqa: A002
 
 
 def _current_versions(hawser: Client, name: str) -> Iterator[dict[str, Any]]:
-    """Yield the versions of records, newest first, without those that a rollback or a restore has undone."""
+    """Yield the versions of records, newest first, except those undone by a rollback or restore."""
     max_version, max_id = None, None
     with contextlib.suppress(NotFound):
         for version in hawser._pages("versions/" + name, "versions", {}, None):

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Semantic search. An item stores its vectors normalized to length 1, as base64 of little-endian float32."""
+"""Semantic search.
+
+An item stores its vectors normalized to length 1, as base64 of little-endian float32.
+"""
 
 from __future__ import annotations
 
@@ -18,18 +21,18 @@ from .._base.errors import Invalid
 
 Vector = Sequence[float]
 
+# Python has math.sumprod since 3.12.
 _dot: Callable[[Vector, Vector], float] = getattr(
     math, "sumprod", lambda a, b: sum(map(operator.mul, a, b))
-)  # Python 3.12
+)
 
 
 def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
     """Return the texts of an item that are embedded."""
     if op.value is None or op.index is False:
         return []
-    default = (
-        config.get("fields") or config.get("text_fields") or ["$"]
-    )  # SqliteStore uses the name text_fields
+    # SqliteStore uses the name text_fields.
+    default = config.get("fields") or config.get("text_fields") or ["$"]
     paths = default if op.index is None else op.index
     return [
         text
@@ -43,7 +46,8 @@ def unit(vector: Vector) -> list[float]:
     length = math.hypot(*vector)
     if len(vector) == 0 or not math.isfinite(length):
         raise Invalid(
-            "the embedding is empty or contains NaN or infinity: check the function in index['embed']"
+            "the embedding is empty or contains NaN or infinity: "
+            "check the function in index['embed']"
         )
     return [number / (length or 1) for number in vector]
 
@@ -54,7 +58,10 @@ def pack(vector: Vector) -> str:
 
 
 def score(query: Vector, vectors: Sequence[str]) -> float | None:
-    """Return the highest cosine similarity of a unit query with an item's vectors, or None if no vector has its dimensions."""
+    """Return the highest cosine similarity of a unit query with an item's vectors.
+
+    Return None if no vector has the query's dimensions.
+    """
     form = struct.Struct(f"<{len(query)}f")
     return max(
         (

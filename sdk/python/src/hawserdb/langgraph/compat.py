@@ -1,11 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Every use of the private parts of LangGraph, of its checkpointers, and of the Pydantic models that are its messages.
+"""Every use of the private parts of LangGraph, its checkpointers, and its Pydantic messages.
 
-LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call stack for
-LangGraph's functions. If it finds no run, the saver cannot refuse that run before its first checkpoint, and no
-other process can take it over.
+LangGraph does not notify a checkpointer when a run starts or ends, so this module searches the call
+stack for LangGraph's functions. If it finds no run, the saver cannot refuse that run before its
+first checkpoint, and no other process can take it over.
 """
 
 from __future__ import annotations
@@ -64,7 +64,8 @@ PARTS = {
 # LangGraph's keys in ``configurable``.
 DURABILITY, RUNTIME = "__pregel_durability", "__pregel_runtime"
 RESUMING, RESUME_MAP = "__pregel_resuming", "__pregel_resume_map"
-REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
+# A key in the config of a subgraph whose thread continues from an old checkpoint.
+REPLAYS = "__pregel_replay_state"
 PRIVATE_PREFIX = "__pregel_"  # begins all of these keys; LangGraph's debug output omits such keys
 
 ERROR_PREFIX = "__error"  # begins the names of the channels that a failed task writes
@@ -131,9 +132,8 @@ PYDANTIC.check({f"pydantic.BaseModel.{name}": "" for name in _MODEL_SLOTS})
 TranscriptWrite: Any = getattr(types, "_TranscriptWrite", None)
 TranscriptRef: Any = getattr(types, "_TranscriptRef", None)
 
-extra_of = operator.attrgetter(
-    "__pydantic_extra__"
-)  # the public model_extra would run Python code for each message
+# The public model_extra would run Python code for each message.
+extra_of = operator.attrgetter("__pydantic_extra__")
 
 _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVar(
     "hawserdb callers", default=()
@@ -142,7 +142,10 @@ _awaiting: contextvars.ContextVar[tuple[FrameType, ...]] = contextvars.ContextVa
 
 @functools.cache
 def check_release() -> None:
-    """Raise ImportError if LangGraph lacks the functions that this module searches for, because takeover would silently fail."""
+    """Raise ImportError if LangGraph lacks the functions that this module searches for.
+
+    Without them, takeover would silently fail.
+    """
     RELEASE.check(PARTS)
 
 
@@ -165,7 +168,10 @@ def _find(module: str, *functions: str) -> FrameType | None:
 
 
 class Loop:
-    """The parts of LangGraph's loop that the saver uses. ``frame`` belongs to the generator of ``stream`` or ``astream``."""
+    """The parts of LangGraph's loop that the saver uses.
+
+    ``frame`` belongs to the generator of ``stream`` or ``astream``.
+    """
 
     def __init__(self, loop: Any, frame: FrameType | None) -> None:
         self._loop, self._frame = loop, frame
@@ -194,7 +200,7 @@ class Loop:
         ]
 
     def has_default(self, section: str, key: str) -> bool:
-        """Report whether the graph has a value from ``with_config`` for a key of ``configurable`` or ``metadata``."""
+        """Report whether ``with_config`` has set a key of ``configurable`` or ``metadata``."""
         return key in (self._graph_config.get(section) or {})
 
     def uses_default(self, section: str, key: str) -> bool:
@@ -228,7 +234,10 @@ class Loop:
         self.config[section][key] = self._loop.checkpoint_config[section][key] = value
 
     def add_handlers(self, *handlers: BaseCallbackHandler, inherited: bool) -> None:
-        """Add callbacks to the run, which has already started. Only its tasks and their calls get the ``inherited`` ones."""
+        """Add callbacks to the run, which has already started.
+
+        Only its tasks and their calls get the ``inherited`` ones.
+        """
         if inherited:
             self.manager.inheritable_handlers = [*self.manager.inheritable_handlers, *handlers]
         else:
@@ -260,18 +269,18 @@ class Loop:
     def continue_unapproved(
         self, checkpoint: Checkpoint, *, last_step: int | None, stops: bool
     ) -> None:
-        """Make the graph check its breakpoints at its first checkpoint, as a graph does that has just saved that checkpoint.
+        """Make the graph check its breakpoints at its first checkpoint.
 
-        ``last_step`` replaces the step at which the graph reaches its recursion limit. ``stops`` means that the checkpoint
-        follows a node in ``interrupt_after``.
+        A graph that has just saved that checkpoint does the same. ``last_step`` replaces the step
+        at which the graph reaches its recursion limit. ``stops`` means that the checkpoint follows
+        a node in ``interrupt_after``.
         """
         loop, seen = self._loop, dict(checkpoint["versions_seen"].get(INTERRUPT, {}))
 
         def tick() -> Any:
             del loop.tick
-            loop.checkpoint["versions_seen"][INTERRUPT] = (
-                seen  # LangGraph has approved the breakpoints by raising these versions
-            )
+            # LangGraph has approved the breakpoints by raising these versions.
+            loop.checkpoint["versions_seen"][INTERRUPT] = seen
             loop.stop = loop.stop if last_step is None else last_step
             if stops:
                 loop.status = "interrupt_after"
@@ -292,14 +301,16 @@ class Loop:
         return bool(control and control.drain_requested)
 
     def unread_position(self) -> object:
-        """Return None unless the stream waits for its reader. Otherwise return a value that changes when the stream is read."""
+        """Return None unless the stream waits for its reader.
+
+        Otherwise return a value that changes when the stream is read.
+        """
         frame = self._frame
         if not frame or frame.f_back:  # only a running generator has a caller
             return None
         line = frame.f_lineno
-        if (
-            not linecache.getline(frame.f_code.co_filename, line).lstrip().startswith("yield")
-        ):  # it is suspended at an await
+        if not linecache.getline(frame.f_code.co_filename, line).lstrip().startswith("yield"):
+            # The generator is suspended at an await.
             return None
         try:
             first = id(self._queue[0])
@@ -309,12 +320,18 @@ class Loop:
 
 
 class Progress:
-    """Observes the steps of a graph. The graph's config contains this object, so it refers to the loop weakly."""
+    """Observes the steps of a graph.
+
+    The graph's config contains this object, so it refers to the loop weakly.
+    """
 
     def __init__(self, loop: Loop) -> None:
         self.ref = loop.ref
         self.stops_after: int | None = None
-        """The step after which the graph stops at a breakpoint. It is set before LangGraph saves that step's checkpoint."""
+        """The step after which the graph stops at a breakpoint.
+
+        It is set before LangGraph saves that step's checkpoint.
+        """
         self._ended_tasks: list[str] = []  # the tasks of the last step that has ended
         self.ref().after_tick = self._after_tick
 
@@ -331,9 +348,10 @@ class Progress:
         type(loop).after_tick(loop)
 
     def ends_step(self, task: str, channels: Iterable[str]) -> bool:
-        """Report whether a task is the only one of its step, and has succeeded, so that LangGraph saves a checkpoint next.
+        """Report whether a task is the only one of its step, and has succeeded.
 
-        The result is false if LangGraph first waits for the task's writes, as it does for delta channels.
+        LangGraph then saves a checkpoint next. The result is false if LangGraph first waits for the
+        task's writes, as it does for delta channels.
         """
         loop = self.ref()
         if getattr(loop, "durability", "exit") == "exit" or [task] not in (
@@ -353,14 +371,14 @@ class Progress:
 
 
 def tasks_after(loop: Any, id: str) -> set[str] | None:  # noqa: A002
-    """Return the ids of the tasks that follow a checkpoint, or None if LangGraph's loop is not at that checkpoint."""
+    """Return the ids of the tasks after a checkpoint, or None if LangGraph's loop is elsewhere."""
     return (
         set(getattr(loop, "tasks", ())) if getattr(loop, "checkpoint", {}).get("id") == id else None
     )
 
 
 def starting_run() -> Loop | None:
-    """Return the loop of the run that reads its first checkpoint by this call, or None for any other read."""
+    """Return the loop of the run that reads its first checkpoint by this call, or else None."""
     frame = _find("langgraph.pregel._loop", "__enter__", "__aenter__")
     loop = frame and frame.f_locals.get("self")
     if hasattr(loop, "checkpoint") or not getattr(loop, "manager", None):
@@ -369,7 +387,7 @@ def starting_run() -> Loop | None:
 
 
 def updated_channels() -> Mapping[str, object] | None:
-    """Return the channels of the graph whose ``update_state`` makes this call, or None for any other call."""
+    """Return the channels of the graph whose ``update_state`` makes this call, or else None."""
     frame = _find("langgraph.pregel.main", "bulk_update_state", "abulk_update_state")
     return frame.f_locals["self"].channels if frame else None
 
@@ -393,20 +411,29 @@ async def read(function: Callable[..., T], *args: Any) -> T:
 
 
 def empty_channel(spec: BaseChannel[Any, Any, Any]) -> BaseChannel[Any, Any, Any]:
-    """Return a channel without a value. LangGraph does not export its marker for a missing value."""
+    """Return a channel without a value.
+
+    LangGraph does not export its marker for a missing value.
+    """
     channel: BaseChannel[Any, Any, Any] = spec.from_checkpoint(MISSING)
     return channel
 
 
 def new_transcript(id: str, entries: Iterable[tuple[int, str, Any]]) -> object:  # noqa: A002
-    """Return a whole transcript. Each entry has its position, the id of its message, and its value."""
+    """Return a whole transcript.
+
+    Each entry has its position, the id of its message, and its value.
+    """
     return types._Transcript(
         id, [types._TranscriptEntry(*entry) for entry in entries], has_later_entries=False
     )
 
 
 def postgres_cursor(saver: Any) -> contextlib.AbstractContextManager[Any]:
-    """Return a cursor of a ``PostgresSaver``. No public method takes the saver's lock, and a connection from its pool."""
+    """Return a cursor of a ``PostgresSaver``.
+
+    No public method takes the saver's lock, and a connection from its pool.
+    """
     _check_postgres()
     cursor: contextlib.AbstractContextManager[Any] = saver._cursor()
     return cursor
@@ -418,12 +445,15 @@ def _check_postgres() -> None:
 
 
 def raw_serializer() -> JsonPlusSerializer:
-    """Return a serializer that keeps objects as their stored bytes, so that it needs none of their classes."""
+    """Return a serializer that keeps objects as their stored bytes, and so needs no classes."""
     return JsonPlusSerializer(__unpack_ext_hook__=ormsgpack.Ext)
 
 
 def is_standard(serde: SerializerProtocol) -> bool:
-    """Report whether a serializer is LangGraph's own. Its allowlists and its pickle fallback do not affect cached messages."""
+    """Report whether a serializer is LangGraph's own.
+
+    Its allowlists and its pickle fallback do not affect cached messages.
+    """
     return type(serde) is JsonPlusSerializer and not getattr(serde, "_custom_unpack_ext_hook", True)
 
 
@@ -432,8 +462,9 @@ def new_messages(
 ) -> list[Any]:
     """Create messages as Pydantic's ``model_construct`` does, which is too slow for long lists.
 
-    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes, so they cause few
-    collections. Many collections would move the messages to the oldest generation, whose collections scan the whole heap.
+    The long loops run in C. From Python 3.12 on, the garbage collector runs only between bytecodes,
+    so they cause few collections. Many collections would move the messages to the oldest
+    generation, whose collections scan the whole heap.
     """
     messages: list[Any] = [*map(object.__new__, classes)]
     attributes: dict[str, Iterable[object]] = {

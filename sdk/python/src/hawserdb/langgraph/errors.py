@@ -9,20 +9,35 @@ from .._base.errors import HawserError, VersionGone
 
 
 class ConcurrentRun(HawserError):
-    """Another run is working on the thread, or has advanced it since this run read it. Nothing of this step was saved."""
+    """Another run is working on the thread, or has advanced it since this run read it.
+
+    Nothing of this step was saved.
+    """
 
     code = "conflict"
     advice = "Run the graph again to continue from the other run's latest checkpoint"
 
 
 class CannotResume(HawserError):
-    """The arguments of an interrupted run cannot be restored. No node has run, and the thread is listed as waiting for a person."""
+    """The arguments of an interrupted run cannot be restored.
+
+    No node has run, and the thread is listed as waiting for a person.
+    """
 
     code = "refused"
-    advice = "Continue the thread with graph.invoke(None, config), and pass a new config and the original arguments"
+    advice = (
+        "Continue the thread with graph.invoke(None, config), "
+        "and pass a new config and the original arguments"
+    )
 
 
 class CheckpointGone(VersionGone):
-    """The checkpoint from which a run or an update should continue does not exist. Nothing was saved."""
+    """The checkpoint from which a run or an update should continue does not exist.
 
-    advice = "Retention or prune() may have removed it. Choose a checkpoint from get_state_history(), or omit the checkpoint id"
+    Nothing was saved.
+    """
+
+    advice = (
+        "Retention or prune() may have removed it. "
+        "Choose a checkpoint from get_state_history(), or omit the checkpoint id"
+    )

@@ -23,7 +23,10 @@ def plain(value: Any) -> Any:
 
 
 def plain_filter(wanted: Any) -> Any:
-    """Return a filter whose values have the form in which items are stored. Numbers, including infinity, stay."""
+    """Return a filter whose values have the form in which items are stored.
+
+    Numbers, including infinity, are unchanged.
+    """
     if isinstance(wanted, Mapping):
         return {_key(key): plain_filter(item) for key, item in wanted.items()}
     if isinstance(wanted, (list, tuple)):
@@ -32,7 +35,7 @@ def plain_filter(wanted: Any) -> Any:
 
 
 def sanitize(value: Any) -> Any:
-    """Make a value valid for JSON: NaN and infinity become None, and a lone surrogate becomes U+FFFD."""
+    """Make a value valid JSON: NaN and infinity become None, and a lone surrogate U+FFFD."""
     if isinstance(value, str):
         return (
             value
@@ -65,7 +68,10 @@ def fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
 
 
 def _ordered(compare: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
-    """Return a comparison that reads text as a number if it can, as LangGraph's stores do. Other text, such as dates, is sorted."""
+    """Return a comparison that reads text as a number if it can, as LangGraph's stores do.
+
+    Other text, such as dates, is sorted.
+    """
 
     def ordered(value: Any, other: Any) -> bool:
         if isinstance(value, str) or isinstance(other, str):
@@ -90,7 +96,7 @@ _OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
 
 
 def matches(value: Any, wanted: Any) -> bool:
-    """Report whether a value matches a filter: by equality, by the named fields, or by comparison operators.
+    """Report whether a value matches a filter, by equality, named fields, or operators.
 
     The filter must be a result of :func:`plain_filter`.
     """

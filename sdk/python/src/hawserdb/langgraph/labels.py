@@ -19,7 +19,10 @@ MAX_DIGESTS = 42  # the number that fits into a label
 
 
 def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]:
-    """Return the labels for a checkpoint's metadata. Secret metadata gets no digests, because they allow guessing."""
+    """Return the labels for a checkpoint's metadata.
+
+    Secret metadata gets no digests, because they allow guessing.
+    """
     shown = {
         "step": metadata.get("step"),
         "source": metadata.get("source"),
@@ -42,7 +45,7 @@ def label_of(value: object) -> str:
 
 
 def is_refused(character: str) -> bool:
-    """Report whether a character is a control character or a lone surrogate, which labels cannot contain."""
+    """Report whether labels cannot contain a character: a control character or lone surrogate."""
     return character < " " or "\x7f" <= character <= "\x9f" or "\ud800" <= character <= "\udfff"
 
 
@@ -61,7 +64,10 @@ class Filter:
         return all(metadata.get(key) == value for key, value in self._wanted.items())
 
     def check_labels(self, labels: Mapping[str, str]) -> bool | None:
-        """Report whether the checkpoint with these labels matches, or return None if its metadata must be read to decide."""
+        """Report whether the checkpoint with these labels matches.
+
+        Return None if its metadata must be read to decide.
+        """
         if METADATA not in labels:
             return None
         if any(digest not in labels[METADATA] for digest in self._digests):

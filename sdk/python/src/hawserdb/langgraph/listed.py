@@ -13,7 +13,10 @@ from langgraph.checkpoint.base import Checkpoint, CheckpointTuple
 
 
 class Listed(CheckpointTuple):
-    """A checkpoint tuple that decodes its checkpoint on first access, because decoding dominates the time of a listing."""
+    """A checkpoint tuple that decodes its checkpoint on first access.
+
+    Decoding dominates the time of a listing.
+    """
 
     _unpack: Callable[[], Checkpoint]
 

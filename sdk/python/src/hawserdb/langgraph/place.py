@@ -43,7 +43,10 @@ class Place:
         return savable(hawser, self.path(prefix))
 
     def path(self, prefix: str) -> str:
-        """Return the agent name that encodes the place. The names of a thread's subgraphs are below the thread's name."""
+        """Return the agent name that encodes the place.
+
+        The names of a thread's subgraphs are below the thread's name.
+        """
         return "/".join([prefix, *map(_short, filter(None, (self.thread, self.ns)))])
 
     def resolve(self, hint: Place) -> Place:
@@ -78,7 +81,10 @@ def thread_of(id: object) -> str:  # noqa: A002
 
 
 def many(ids: Iterable[object], what: str) -> list[str]:
-    """Return the non-empty ids as strings. Reject a single string, whose characters would be treated as ids."""
+    """Return the non-empty ids as strings.
+
+    Reject a single string, whose characters would be treated as ids.
+    """
     if isinstance(ids, (str, bytes)):
         raise TypeError(f"{what} must be a list of ids: write [{ids!r}]")
     return [text for text in map(thread_of, ids) if text]
@@ -94,7 +100,7 @@ def place_of(config: RunnableConfig) -> Place:
 
 @functools.lru_cache(maxsize=256)  # every save needs the segments of its place
 def _short(text: str) -> str:
-    """Encode a text as a segment, or return its hash if it is too long or contains a lone surrogate."""
+    """Encode a text as a segment, or as its hash if it is too long or has a lone surrogate."""
     data = text.encode(errors="surrogatepass")
     is_whole = data.decode(errors="replace") == text
     if not is_whole or len(segment := segment_of(text)) > MAX_SEGMENT:

@@ -1,10 +1,12 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The storage format of a checkpoint: one state with a JSON header that lists the parts, followed by their bytes.
+"""The storage format of a checkpoint.
 
-A checkpoint can *carry* the writes of its parent. It stores them as the history of the reserved channel CARRIED, which
-every release preserves. They apply if the parent's newest version has no writes, and is older than the carrier's version.
+One state holds a JSON header that lists the parts, followed by their bytes. A checkpoint can
+*carry* the writes of its parent. It stores them as the history of the reserved channel CARRIED,
+which every release preserves. They apply if the parent's newest version has no writes, and is older
+than the carrier's version.
 """
 
 from __future__ import annotations
@@ -42,7 +44,10 @@ class Write:
 
     task: str
     index: int
-    """The position among the task's writes. It is negative for errors, interrupts and other special writes."""
+    """The position among the task's writes.
+
+    It is negative for errors, interrupts and other special writes.
+    """
     channel: str
     path: str
     value: Value
@@ -55,7 +60,10 @@ class Write:
 
 @dataclass(frozen=True)
 class History:
-    """The history of a delta channel that has no value in a checkpoint: the last full value, and the writes since."""
+    """The history of a delta channel that has no value in a checkpoint.
+
+    It consists of the last full value, and the writes since.
+    """
 
     seed: Value | None = None
     writes: tuple[Write, ...] = ()
@@ -68,7 +76,7 @@ class Record:
     id: str
     parent: str = ""
     checkpoint: Value | None = None
-    """The checkpoint without its channel values, or None if writes arrived before their checkpoint."""
+    """The checkpoint without its channel values, or None if its writes arrived first."""
     metadata: Value | None = None
     channels: Mapping[str, tuple[ChannelVersion, Value]] = field(default_factory=dict)
     writes: tuple[Write, ...] = ()
@@ -76,10 +84,16 @@ class Record:
     labels: Mapping[str, str] = field(default_factory=dict)
     """The version's labels, in addition to the id."""
     request: Value | None = None
-    """The arguments of the last run that has saved or continued a root checkpoint. Release 0.3.0 drops them when it saves."""
+    """The arguments of the last run that has saved or continued a root checkpoint.
+
+    Release 0.3.0 drops them when it saves.
+    """
 
     def add(self, writes: Iterable[Write]) -> Record:
-        """Return the record with more writes. Existing writes of a task are kept, but its errors and interrupts are replaced."""
+        """Return the record with more writes.
+
+        Existing writes of a task are kept, but its errors and interrupts are replaced.
+        """
         by_key = {(write.task, write.index): write for write in self.writes}
         for write in writes:
             if write.index < 0 or (write.task, write.index) not in by_key:
@@ -100,8 +114,8 @@ class Record:
 def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
     """Encode a record as a state.
 
-    ``newest`` is the greatest checkpoint id of the place, and ``last`` is the greatest id of any record. The parts
-    have a stable order, so that deltas between states are small.
+    ``newest`` is the greatest checkpoint id of the place, and ``last`` is the greatest id of any
+    record. The parts have a stable order, so that deltas between states are small.
     """
     parts: list[Any] = []
     data: list[bytes] = []
@@ -128,14 +142,24 @@ def pack(place: Place, record: Record, newest: str, last: str) -> bytes:
         add_write(write, "write")
     add(record.request, "request")
     head = {
-        "format": 1, "thread": place.thread, "ns": place.ns, "id": record.id, "parent": record.parent,
-        "labels": record.labels, "newest": newest, "last": last, "parts": parts,
-    }  # fmt: skip
+        "format": 1,
+        "thread": place.thread,
+        "ns": place.ns,
+        "id": record.id,
+        "parent": record.parent,
+        "labels": record.labels,
+        "newest": newest,
+        "last": last,
+        "parts": parts,
+    }
     return b"".join([json.dumps(head, separators=(",", ":")).encode(), b"\n", *data])
 
 
 def channel_offsets(record: Record, state: bytes) -> dict[str, int]:
-    """Return for each large channel an offset in the packed state from which its bytes rarely change between checkpoints."""
+    """Return an offset in the packed state for each large channel.
+
+    From that offset on, the channel's bytes rarely change between checkpoints.
+    """
     at = (
         state.index(b"\n")
         + 1
@@ -157,7 +181,10 @@ class Unpacked:
     """The decoded contents of a state."""
 
     place: Place
-    """The place where the state was first saved. After a fork or a restore, it differs from the agent's place."""
+    """The place where the state was first saved.
+
+    After a fork or a restore, it differs from the agent's place.
+    """
     record: Record
     newest: str
     last: str

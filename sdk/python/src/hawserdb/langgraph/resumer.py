@@ -36,9 +36,10 @@ log = logging.getLogger("hawserdb")
 
 
 class Resumer:
-    """Resumes the crashed threads of one graph, from :meth:`HawserSaver.resume` or :meth:`HawserSaver.aresume`.
+    """Resumes the crashed threads of one graph.
 
-    It runs until :meth:`stop`, the end of its ``with`` or ``async with`` block, or the end of the process.
+    :meth:`HawserSaver.resume` and :meth:`HawserSaver.aresume` return it. It runs until
+    :meth:`stop`, the end of its ``with`` or ``async with`` block, or the end of the process.
     """
 
     def __init__(
@@ -67,7 +68,8 @@ class Resumer:
         )
         self._claims = ClaimLoop(Claimer(saver.hawser, saver._prefix, saver._ttl))
         self._topics = [Topic(topic) for topic in topics_of(graph.name)]
-        # Repeated attempts run one at a time, so that a thread that kills its process does not use up the attempts of others.
+        # Repeated attempts run one at a time, so that a thread that kills its process does not use
+        # up the attempts of others.
         self._alone = threading.Lock()
         self._claiming = in_thread(
             self._claims.run,
@@ -77,10 +79,13 @@ class Resumer:
         )
 
     def stop(self, grace: float = GRACE) -> None:
-        """Stop claiming threads, and wait for the runs in progress. In an event loop, use :meth:`astop`.
+        """Stop claiming threads, and wait for the runs in progress.
+
+        In an event loop, use :meth:`astop`.
 
         Args:
-            grace: The seconds to wait. Other processes then take over the remaining runs, which fail at their next save.
+            grace: The seconds to wait. Other processes then take over the remaining runs, which
+                fail at their next save.
         """
         grace = checked_grace(grace)
         self._claims.stop()
@@ -175,7 +180,8 @@ class Resumer:
             self._run(config)
         if not takeover.has_begun and not takeover.grant.failures:
             log.warning(
-                "%r was not resumed, because run returned before it started the graph; call invoke or await ainvoke",
+                "%r was not resumed, because run returned before it started the graph; "
+                "call invoke or await ainvoke",
                 name,
             )
 

@@ -75,15 +75,18 @@ if TYPE_CHECKING:
 
 CONCURRENCY = 8  # the default of resume
 BATCH = 16  # checkpoints that are read together
-WAIT = (
-    TTL + 1
-)  # seconds that a run waits for another run; the lock of a crashed process expires in that time
-MIN_THREADS = 3  # the max_concurrency that has room for held writes, their checkpoint, and the reader of a stream
-DIGITS = 32  # digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as strings
+# Seconds that a run waits for another run; the lock of a crashed process expires in that time.
+WAIT = TTL + 1
+# The lowest max_concurrency that suffices for held writes, their checkpoint, and the reader of a
+# stream.
+MIN_THREADS = 3
+# Digits in a channel version, as in LangGraph's Agent Server; LangGraph compares versions as
+# strings.
+DIGITS = 32
 SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # the format of earlier releases
 
-# A key in a run's config: whether the run started at the newest checkpoint, and not at an explicit one. The key is missing if
-# the thread had no checkpoint.
+# A key in a run's config: whether the run started at the newest checkpoint, and not at an explicit
+# one. The key is missing if the thread had no checkpoint.
 FOLLOWS = "__hawser_follows"
 CHILD = "__hawser_child"  # in a parent's config during a walk over ancestors: the child's record
 RESUMED = "resumed"  # the label of a checkpoint that a resumed run has saved
@@ -92,18 +95,20 @@ RESUMED = "resumed"  # the label of a checkpoint that a resumed run has saved
 class HawserSaver(BaseCheckpointSaver[str]):
     """Stores LangGraph checkpoints in Hawser, for ``invoke`` and for ``ainvoke``.
 
-    A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint is a version of that agent. Only the
-    changes are sent and stored. A list in ``thread_tags``, beside ``thread_id`` in the config, replaces the agent's tags.
+    A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint is a version of that agent.
+    Only the changes are sent and stored. A list in ``thread_tags``, beside ``thread_id`` in the
+    config, replaces the agent's tags.
 
     With ``writers="one"``, a run waits up to 4 s for another run on its thread, and then fails with
-    :class:`ConcurrentRun`. With ``"any"``, both runs proceed, as with other checkpointers, and the thread continues
-    from the newest checkpoint.
+    :class:`ConcurrentRun`. With ``"any"``, both runs proceed, as with other checkpointers, and the
+    thread continues from the newest checkpoint.
 
-    If the process dies or stalls for ``ttl`` seconds during a run, :meth:`resume` in any process takes over the thread.
-    Checkpoints store the run's arguments for that purpose. They store its ``context`` only with ``store_context``, because
-    a context often holds secrets and connections.
+    If the process dies or stalls for ``ttl`` seconds during a run, :meth:`resume` in any process
+    takes over the thread. Checkpoints store the run's arguments for that purpose. They store its
+    ``context`` only with ``store_context``, because a context often holds secrets and connections.
 
-    With ``stream``, the thread's output stream shows the thread's AI messages, and previews a model's text as it arrives.
+    With ``stream``, the thread's output stream shows the thread's AI messages, and previews a
+    model's text as it arrives.
     """
 
     _is_served = False
@@ -139,7 +144,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def from_conn_string(
         cls, conn_string: str, *, pipeline: bool = False, **options: Any
     ) -> Connection[Self]:
-        """Create a saver as ``PostgresSaver`` and ``AsyncPostgresSaver`` do, for a ``with`` or ``async with`` block.
+        """Create a saver as ``PostgresSaver`` and ``AsyncPostgresSaver`` do.
+
+        Use it in a ``with`` or ``async with`` block.
 
         Args:
             conn_string: The addresses of nodes, or ``file:PATH`` for a local folder.
@@ -161,7 +168,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self.hawser.close()
 
     def setup(self) -> Ready:
-        """Do nothing, because Hawser needs no tables. The method exists for programs that were written for PostgreSQL.
+        """Do nothing, because Hawser needs no tables.
+
+        The method exists for programs that were written for PostgreSQL.
 
         Returns:
             An object that async programs can await.
@@ -202,9 +211,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         if run:
             run.begin(record)
         if loop and scope and place.ns:
-            scope.run.check(
-                refresh=True
-            )  # the checkpoint may belong to a process that has taken over
+            # The checkpoint may belong to a process that has taken over.
+            scope.run.check(refresh=True)
         if loop and scope and scope.run.is_resumed and record and saved:
             if place.ns and (end := scope.run.request.replay) and not scope.has_saved(record):
                 return self._memory_before(loop, config, end)
@@ -216,7 +224,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _memory_before(
         self, loop: Loop, config: RunnableConfig, end: str
     ) -> CheckpointTuple | None:
-        """Start a subgraph from its last checkpoint before ``end``, as LangGraph does in a run from an old checkpoint."""
+        """Start a subgraph from its last checkpoint before ``end``.
+
+        LangGraph does the same in a run from an old checkpoint.
+        """
         loop.take_input()
         loop.configure(FOLLOWS, False)
         return next(self.list(config, before=place_of(config).config(end), limit=1), None)
@@ -230,7 +241,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return CheckpointTuple(checkpoint=self._checkpoint(record), **about)
 
     def _run_of(self, loop: Loop | None, place: Place) -> Run | None:
-        """Return the object that follows a starting run of a root graph, and create that object at the first call."""
+        """Return the object that follows a root graph's starting run; the first call creates it."""
         if not loop or place.ns:
             return None
         if run := run_of(loop.manager):
@@ -307,7 +318,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         metadata: CheckpointMetadata,
         new_versions: ChannelVersions,
     ) -> RunnableConfig:
-        """Save a checkpoint that follows the one in the config, and return a config that names it."""
+        """Save a checkpoint after the one in the config, and return a config that names it."""
         if metadata.get("source") == "loop" and (scope := scope_of(config)):
             scope.wait_for_writes(get_checkpoint_id(config))
         log, change, new_config = self._enqueue_put(config, checkpoint, metadata, new_versions)
@@ -317,9 +328,12 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return new_config
 
     def _reconciliation(
-        self, log: CheckpointLog, config: RunnableConfig, id: str  # noqa: A002
-    ) -> Callable[[], None] | None:  # noqa: A002, RUF100
-        """Return the function that reconciles the thread's stream with a saved checkpoint, if the stream needs that."""
+        self,
+        log: CheckpointLog,
+        config: RunnableConfig,
+        id: str,  # noqa: A002
+    ) -> Callable[[], None] | None:
+        """Return the function that reconciles the stream with a saved checkpoint, if needed."""
         if not self._stream or log.root:
             return None
         if (channels := updated_channels()) is not None:
@@ -343,7 +357,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         log, change = self._log(place), self._put(config, checkpoint, metadata, new_versions)
         if not place.ns:
             change.tagging = Tagging.of(config["configurable"].get("thread_tags"))
-        # A run writes its input to the channels without waiting for its first checkpoint, unless it has only one thread.
+        # A run writes its input to the channels without waiting for its first checkpoint, unless it
+        # has only one thread.
         if (
             metadata.get("source") == "input"
             and (log.root or log).status.runs
@@ -368,7 +383,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         *,
         is_moved: bool = False,
     ) -> Change:
-        """Return the change that saves a checkpoint. ``is_moved`` skips the check of the parent for a copied checkpoint."""
+        """Return the change that saves a checkpoint.
+
+        ``is_moved`` skips the check of the parent for a copied checkpoint.
+        """
         place, where = place_of(config), config["configurable"]
         parent = get_checkpoint_id(config) or ""
         follows = (
@@ -388,7 +406,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             labels |= scope.labels(metadata)
         if run and run.is_resumed:
             labels[RESUMED] = "true"
-        # Channel names and versions need no encryption, because the state's header contains them in plaintext.
+        # Channel names and versions need no encryption, because the state's header contains them in
+        # plaintext.
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
         def apply(log: CheckpointLog, record: Record | None) -> Record:
@@ -422,9 +441,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     elif name not in fresh:
                         fresh[name] = dump(self.serde, value, old[1] if old else None)
                     channels[name] = version, fresh[name]
-            if (
-                place.ns and not run and before and REQUEST in before.labels
-            ):  # a correction does not approve a breakpoint
+            if place.ns and not run and before and REQUEST in before.labels:
+                # A correction does not approve a breakpoint.
                 labels.update(
                     {
                         key: before.labels[key]
@@ -462,9 +480,19 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return Change(checkpoint["id"], apply)
 
     def _admit(
-        self, log: CheckpointLog, run: Run | None, parent: str, id: str, *, follows: bool  # noqa: A002
-    ) -> None:  # noqa: A002, RUF100
-        """Raise ConcurrentRun if a checkpoint would erase the work of a writer that has priority, or would itself be lost."""
+        self,
+        log: CheckpointLog,
+        run: Run | None,
+        parent: str,
+        id: str,  # noqa: A002
+        *,
+        follows: bool,
+    ) -> None:
+        """Raise ConcurrentRun if a checkpoint must not be saved.
+
+        Such a checkpoint would erase the work of a writer that has priority, or would itself be
+        lost.
+        """
         has_advanced = follows and log.newest not in (parent, id)
         if run:
             run.check(refresh=bool(log.root))
@@ -472,7 +500,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 has_advanced = not run.advance(id)
             if has_advanced and run.is_resumed:
                 run.give_way()
-        # The thread continues from the greatest id, and a resumed run may have saved a greater one before it could yield.
+        # The thread continues from the greatest id, and a resumed run may have saved a greater one
+        # before it could yield.
         is_hidden = (
             id < log.newest != parent
             and (newest := log.find(log.newest))
@@ -480,7 +509,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
         )
         if is_hidden or (has_advanced and self._writers == "one"):
             raise ConcurrentRun(
-                f"thread {log.place.thread!r} has advanced from checkpoint {parent or 'none'} to {log.newest or 'none'}"
+                f"thread {log.place.thread!r} has advanced from checkpoint {parent or 'none'} "
+                f"to {log.newest or 'none'}"
             )
 
     def put_writes(
@@ -529,9 +559,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             before = record or _early_record(id, log.find(log.newest))
             after = before.add(serialize())
             if not place.ns:  # the root graph also receives the interrupts of its subgraphs
-                if not (run and run.has_asked(id)) or INTERRUPT in dict(
-                    writes
-                ):  # a sibling's answer closes no new question
+                if not (run and run.has_asked(id)) or INTERRUPT in dict(writes):
+                    # A sibling's answer closes no new question.
                     after = replace(
                         after, labels=with_question(after.labels, writes, is_secret=self._is_secret)
                     )
@@ -572,15 +601,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> Iterator[CheckpointTuple]:
         """Yield the checkpoints of one thread or of all threads, newest first.
 
-        ``filter`` contains the metadata that a checkpoint must have. ``before`` limits the list to earlier
-        checkpoints. Each checkpoint is decoded on first access.
+        ``filter`` contains the metadata that a checkpoint must have. ``before`` limits the list to
+        earlier checkpoints. Each checkpoint is decoded on first access.
         """
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
         wanted = Filter(filter)
-        if (
-            config and end and (loop := starting_run())
-        ):  # a subgraph starts in a run from an old checkpoint
+        if config and end and (loop := starting_run()):
+            # A subgraph starts in a run from an old checkpoint.
             _enter(loop, self._log(place_of(config)), None)
         where = (config or {}).get("configurable", {})
         given = Place(thread_of(where.get("thread_id")), where.get("checkpoint_ns") or "")
@@ -620,10 +648,11 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 raise _gone(log.place, f"before {end}")
 
     def threads(self, *, filter: dict[str, Any] | None = None) -> Iterator[str]:  # noqa: A002
-        """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``, such as those of one user.
+        """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``.
 
-        A filter of strings and integers reads no checkpoint, except for threads that are encrypted
-        or were last saved by an earlier release.
+        For example, a filter can select the threads of one user. A filter of strings and integers
+        reads no checkpoint, except for threads that are encrypted or were last saved by an earlier
+        release.
         """
         wanted = Filter(filter)
         for agent in self.hawser.agents(self._prefix):
@@ -643,7 +672,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return self._checkpoint(unpack(state).record)
 
     def _states(self, wanted: Sequence[RecordVersion]) -> Sequence[tuple[str, bytes, bytes | None]]:
-        """Return the agent's name, the state, and the carrier's state for each version that exists."""
+        """Return the agent's name, the state, and the carrier's state of each existing version."""
         versions = {
             (entry.agent, version)
             for entry in wanted
@@ -651,7 +680,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
             if version
         }
         wait = time_for(max((entry.size for entry in wanted), default=0))
-        # Request the versions in ascending order, so that the node can send each as a delta against the previous one.
+        # Request the versions in ascending order, so that the node can send each as a delta against
+        # the previous one.
         states = {
             (name, version): state
             for name, version, state in load_all(self.hawser, sorted(versions), wait)
@@ -671,7 +701,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return {name: place for name in names if (place := place_at(self._prefix, name))}
 
     def _names(self, config: RunnableConfig | None) -> Iterator[str]:
-        """Yield the names of the agents that a config selects. Only a config without a thread_id selects all threads."""
+        """Yield the names of the agents that a config selects.
+
+        Only a config without a thread_id selects all threads.
+        """
         where = (config or {}).get("configurable", {})
         if "thread_id" in where and where.get("checkpoint_ns") is None:
             yield from self._agents_of(where["thread_id"])
@@ -690,9 +723,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 yield from (agent.name for agent in self.hawser.agents(name) if agent.version)
 
     def agent(self, thread_id: object) -> Agent:
-        """Return the agent that stores a thread, for example to read its output stream. The thread need not exist.
+        """Return the agent that stores a thread, for example to read its output stream.
 
-        The agent's name contains the id in percent-encoding, or a hash of a long id.
+        The thread need not exist. The agent's name contains the id in percent-encoding, or a hash
+        of a long id.
 
         Raises:
             Invalid: The id is empty.
@@ -709,11 +743,13 @@ class HawserSaver(BaseCheckpointSaver[str]):
             with saver.own("thread-1") as own:  # or: async with
                 graph.invoke(message, {"configurable": {"thread_id": "thread-1"}})
 
-        A node of the graph can call ``own.effect`` for calls that must not happen twice in the thread.
+        A node of the graph can call ``own.effect`` for calls that must not happen twice in the
+        thread.
 
         If this process dies or stalls for ``ttl`` seconds, the next worker gets the thread, and
-        further writes of this process are rejected. From then on the thread and its subgraphs accept writes from
-        owners only. ``timeout`` limits the wait, which then raises :class:`Busy`.
+        further writes of this process are rejected. From then on the thread and its subgraphs
+        accept writes from owners only. ``timeout`` limits the wait, which then raises
+        :class:`Busy`.
         """
         return Ownership(
             self._log(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout
@@ -722,19 +758,23 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def unfinished(self, graph: Any = None) -> Iterator[RunnableConfig]:
         """Yield the threads whose process died during a run, and end when none is left.
 
-        No other process gets a thread until the loop continues, so resume each thread inside the loop::
+        No other process gets a thread until the loop continues, so resume each thread inside the
+        loop::
 
             for config in saver.unfinished():
                 graph.invoke(None, config)
 
-        If threads appear to be running, the loop waits ``ttl`` + 1 seconds, in which the lease of a dead process expires.
+        If threads appear to be running, the loop waits ``ttl`` + 1 seconds, in which the lease of a
+        dead process expires.
 
         Args:
-            graph: Yield only the threads of graphs with this graph's name. By default all threads are yielded.
+            graph: Yield only the threads of graphs with this graph's name. By default all threads
+                are yielded.
 
         Yields:
-            The config of the crashed run. A run with this config also gets that run's breakpoints and answers, and never
-            passes a breakpoint. It raises :class:`CannotResume` if it lacks a value or a context that is not stored.
+            The config of the crashed run. A run with this config also gets that run's breakpoints
+            and answers, and never passes a breakpoint. It raises :class:`CannotResume` if it lacks
+            a value or a context that is not stored.
         """
         with contextlib.closing(takeovers(self, _topics(graph))) as found:
             for takeover in found:
@@ -756,16 +796,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         run: Callable[[RunnableConfig], object] | None = None,
         concurrency: int = CONCURRENCY,
     ) -> Resumer:
-        """Resume a graph's threads in the background whenever their process dies. Exactly one process resumes each thread.
+        """Resume a graph's threads in the background whenever their process dies.
 
-        A thread that waits at an interrupt, has finished, has failed or was abandoned by its caller is not resumed.
-        After three takeovers without a new checkpoint, a thread is left to a person. So is a thread whose arguments
-        cannot be restored. A resumed run stops as soon as another writer changes its thread.
+        Exactly one process resumes each thread. A thread that waits at an interrupt, has finished,
+        has failed or was abandoned by its caller is not resumed. After three takeovers without a
+        new checkpoint, a thread is left to a person. So is a thread whose arguments cannot be
+        restored. A resumed run stops as soon as another writer changes its thread.
 
         Args:
-            graph: A graph that was compiled with this saver. Graphs that share a prefix need different names.
-            run: A function that resumes the thread of a config, and can add the ``context`` and the values that are not
-                stored. The default calls ``graph.invoke(None, config)``.
+            graph: A graph that was compiled with this saver. Graphs that share a prefix need
+                different names.
+            run: A function that resumes the thread of a config, and can add the ``context`` and the
+                values that are not stored. The default calls ``graph.invoke(None, config)``.
             concurrency: The max number of threads that are resumed at once.
 
         Returns:
@@ -785,15 +827,19 @@ class HawserSaver(BaseCheckpointSaver[str]):
         run: Callable[[RunnableConfig], object] | None = None,
         concurrency: int = CONCURRENCY,
     ) -> Resumer:
-        """Async version of :meth:`resume`, which calls ``graph.ainvoke`` or ``run`` in the caller's event loop."""
+        """Async version of :meth:`resume`.
+
+        It calls ``graph.ainvoke`` or ``run`` in the caller's event loop.
+        """
         run = run or (lambda config: graph.ainvoke(None, config))
         return Resumer(self, graph, run, concurrency, asyncio.get_running_loop())
 
     def answered(self) -> Iterator[RunnableConfig]:
-        """Yield the threads whose questions were answered in the console: first the existing ones, then each new one.
+        """Yield the threads whose questions were answered in the console.
 
-        The graph finds the answer in the thread. The config is that of the run that has asked, as in :meth:`unfinished`.
-        Resume the threads in a single process::
+        The existing ones come first, and then each new one. The graph finds the answer in the
+        thread. The config is that of the run that has asked, as in :meth:`unfinished`. Resume the
+        threads in a single process::
 
             for config in saver.answered():
                 graph.invoke(None, config)
@@ -827,23 +873,26 @@ class HawserSaver(BaseCheckpointSaver[str]):
                         yield request.config_for(log.place.thread)
 
     def delete_thread(self, thread_id: str) -> None:
-        """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
+        """Delete all checkpoints of a thread, with those of its subgraphs.
+
+        An empty id deletes nothing.
+        """
         for name in tuple(self._agents_of(thread_id)):
             self._logs[name].delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
-        """Delete the checkpoints that the given runs have created. This method searches all threads."""
+        """Delete the checkpoints that the given runs have created.
+
+        This method searches all threads.
+        """
         runs = set(map(label_of, many(run_ids, "run_ids")))
         for name in self._places(self._names(None)) if runs else ():
             self._logs[name].remove(lambda version: version["labels"].get("run") in runs)
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
-        """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
-        if strategy not in (
-            "keep_latest",
-            "delete",
-            "delete_all",
-        ):  # LangGraph's Agent Server passes "delete_all"
+        """Remove all checkpoints of threads except the newest, or with ``"delete"`` all."""
+        if strategy not in ("keep_latest", "delete", "delete_all"):
+            # LangGraph's Agent Server passes "delete_all".
             raise Invalid(f'strategy must be "keep_latest" or "delete", not {strategy!r}')
         for thread_id in many(thread_ids, "thread_ids"):
             if strategy != "keep_latest":
@@ -853,7 +902,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 self._logs[name].keep_newest()
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
-        """Copy all checkpoints of a thread, with those of its subgraphs, to another one. A new thread also gets the tags."""
+        """Copy all checkpoints of a thread, with those of its subgraphs, to another one.
+
+        A new thread also gets the tags.
+        """
         target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
         for name, place in self._places(self._agents_of(source_thread_id)).items():
             versions = list(newest_first(self.hawser, name))[::-1]
@@ -868,7 +920,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def get_delta_channel_history(
         self, *, config: RunnableConfig, channels: Sequence[str]
     ) -> Mapping[str, DeltaChannelHistory]:
-        """Return the history of delta channels: the last full value of each, and the writes since."""
+        """Return the history of delta channels: each last full value, and the writes since."""
         record = self._log(place_of(config)).read(get_checkpoint_id(config))
         known = record.histories if record else {}
         missing = [name for name in channels if name not in known]
@@ -894,9 +946,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Async version of :meth:`get_tuple`."""
         run = self._run_of(starting_run(), place_of(config))
-        if (
-            run and run.lock and not run.lock.fence
-        ):  # wait on a dedicated thread, because the active run needs the pool
+        if run and run.lock and not run.lock.fence:
+            # Wait on a dedicated thread, because the active run needs the pool.
             await _wait(functools.partial(run.acquire_lock, WAIT), run.lock.release, leave=True)
         return await read(self.get_tuple, config)
 
@@ -933,7 +984,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         before: RunnableConfig | None = None,
         limit: int | None = None,
     ) -> AsyncIterator[CheckpointTuple]:
-        """Async version of :meth:`list`. It decodes each checkpoint on another thread, to avoid blocking the event loop."""
+        """Async version of :meth:`list`.
+
+        It decodes each checkpoint on another thread, to avoid blocking the event loop.
+        """
         found = map(
             CheckpointTuple._make, self.list(config, filter=filter, before=before, limit=limit)
         )
@@ -976,13 +1030,16 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
 
 def _scope(config: RunnableConfig, log: CheckpointLog) -> Scope | None:
-    """Return the scope in a config, unless a node has passed its config on to another thread or saver."""
+    """Return the scope in a config, unless a node has passed it to another thread or saver."""
     scope = scope_of(config)
     return scope if scope and scope.run.is_on(log) else None
 
 
 def _enter(loop: Loop | None, log: CheckpointLog, run: Run | None) -> Scope | None:
-    """Create the scope of a graph at its first read. ``run`` is None for a subgraph, which belongs to the run of its parent."""
+    """Create the scope of a graph at its first read.
+
+    ``run`` is None for a subgraph, which belongs to the run of its parent.
+    """
     if not loop:
         return None
     outer = _scope(loop.config, log)
@@ -1002,7 +1059,10 @@ def _topics(graph: Any) -> tuple[str, ...] | None:
 
 
 async def _await_saved(log: CheckpointLog, change: Change) -> None:
-    """Do what ``log.wait`` does. A change that another caller saves needs no thread. A cancelled call still saves its change."""
+    """Do what ``log.wait`` does.
+
+    A change that another caller saves needs no thread. A cancelled call still saves its change.
+    """
     if delay := change.delay:
         loop, ended = asyncio.get_running_loop(), asyncio.Event()
 
@@ -1037,7 +1097,8 @@ def _complete(record: Record, carrier: bytes | None) -> Record:
 def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
     """Return a record for writes that arrive before their checkpoint.
 
-    It contains the values of the newest checkpoint, so that the deltas to the previous and next states are small.
+    It contains the values of the newest checkpoint, so that the deltas to the previous and next
+    states are small.
     """
     return (
         replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={})
@@ -1047,7 +1108,7 @@ def _early_record(id: str, newest: Record | None) -> Record:  # noqa: A002
 
 
 def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
-    """Convert a channel version from an earlier release or from TypeScript to the format of get_next_version."""
+    """Convert an earlier release's or TypeScript's channel version to get_next_version's format."""
     if isinstance(version, str):
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"
@@ -1055,7 +1116,10 @@ def _pad_version(version: ChannelVersion, record: Record) -> ChannelVersion:
 
 
 def _reject_purged(log: CheckpointLog, run: Run | None, parent: str, id: str) -> None:  # noqa: A002
-    """Raise CheckpointGone if a checkpoint continues a purged one. Its writes and its descendants are then rejected too."""
+    """Raise CheckpointGone if a checkpoint continues a purged one.
+
+    Its writes and its descendants are then rejected too.
+    """
     if parent and (parent <= log.purged or (log.is_purged and not run)) and not log.find(parent):
         log.purged = log.deleted = max(log.deleted, id)
         raise log.purge_error()
@@ -1071,7 +1135,10 @@ def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
 def _is_self_contained(
     checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
 ) -> bool:
-    """Report whether a checkpoint is complete without its parent: its run has read the parent, and it has all values."""
+    """Report whether a checkpoint is complete without its parent.
+
+    That is the case if its run has read the parent, and it has all values.
+    """
     versions = checkpoint["channel_versions"]
     deltas = (
         name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions

@@ -3,8 +3,8 @@
 
 """Reads the data of LangGraph's PostgreSQL and SQLite checkpointers.
 
-Their methods return whole checkpoints. This module queries their tables directly, which is the only cheap way to
-list checkpoints, detect changes, and get the index of each write.
+Their methods return whole checkpoints. This module queries their tables directly, which is the only
+cheap way to list checkpoints, detect changes, and get the index of each write.
 """
 
 from __future__ import annotations
@@ -47,8 +47,10 @@ class Unreadable(HawserError):
 
     code = "invalid"
     advice = (
-        "If your program encrypts with $LANGGRAPH_AES_KEY, set that variable and pass --encrypted. If it uses a custom serializer, "
-        "call hawserdb.langgraph.copy_threads(source, HawserSaver(serde=yours)) with a source that uses the same serializer"
+        "If your program encrypts with $LANGGRAPH_AES_KEY, set that variable and pass --encrypted. "
+        "If it uses a custom serializer, "
+        "call hawserdb.langgraph.copy_threads(source, "
+        "HawserSaver(serde=yours)) with a source that uses the same serializer"
     )
 
 
@@ -71,7 +73,10 @@ class Source:
         self.saver = saver
 
     def _rows(self, query: str, *values: Any) -> Iterator[tuple[Any, ...]]:
-        """Yield the rows of a query. Exhaust the iterator before the next query, because it holds the connection."""
+        """Yield the rows of a query.
+
+        Exhaust the iterator before the next query, because it holds the connection.
+        """
         saver: Any = self.saver
         cursors = postgres_cursor(saver) if self._mark == "%s" else saver.cursor(transaction=False)
         with cursors as cursor:
@@ -82,15 +87,17 @@ class Source:
     def count(self, threads: Collection[str] | None = None) -> int:
         """Return the number of checkpoints in the given threads, or in all threads."""
         [[number]] = self._rows(
-            f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads or ()  # noqa: S608
-        )  # noqa: RUF100, S608
+            f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}",  # noqa: S608
+            *threads or (),
+        )
         return int(number)
 
     def places(self, threads: Collection[str] | None = None) -> Iterator[Place]:
         """Yield the given threads, or all threads, with their subgraphs."""
         query = (
             "SELECT DISTINCT thread_id, checkpoint_ns FROM checkpoints "  # noqa: S608
-            f"WHERE (thread_id, checkpoint_ns) > (?, ?) AND {_among(threads)} ORDER BY thread_id, checkpoint_ns LIMIT {PAGE}"
+            f"WHERE (thread_id, checkpoint_ns) > (?, ?) AND {_among(threads)} ORDER BY thread_id, "
+            f"checkpoint_ns LIMIT {PAGE}"
         )
         last: tuple[Any, ...] = ("", "")
         while rows := list(self._rows(query, *last, *threads or ())):
@@ -161,10 +168,11 @@ def _digest(value: str | bytes | None) -> bytes:
 
 
 def verbatim(source: S, target: T) -> tuple[S, T]:
-    """Return copies of two savers that pass objects as their stored bytes, or the originals if either cannot.
+    """Return copies of two savers that pass objects as their stored bytes.
 
-    Copying then needs none of the application's classes. LangGraph's serializer would return a different value for
-    an object whose class it cannot find.
+    Return the originals if either saver cannot do that. Copying then needs none of the
+    application's classes. LangGraph's serializer would return a different value for an object whose
+    class it cannot find.
     """
     if not _is_known(source.serde) or not _is_known(target.serde):
         return source, target

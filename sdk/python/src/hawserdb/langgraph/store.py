@@ -60,12 +60,12 @@ from .items import fits, matches, plain, plain_filter, sanitize
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-BATCH, SMALL = (
-    100,
-    64 << 10,
-)  # namespaces of up to SMALL bytes are read in batches; larger ones are cached
+# Namespaces of up to SMALL bytes are read in batches; larger ones are cached.
+BATCH, SMALL = 100, 64 << 10
 MAX_NAME, MAX_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
-HASHED = "%-"  # prefix of the last segment of a name that cannot encode its namespace; segment_of never returns it
+# Prefix of the last segment of a name that cannot encode its namespace; segment_of never returns
+# it.
+HASHED = "%-"
 PATH = "namespace"  # the labels that store such a namespace
 SWEEP = 5  # minutes between two sweeps
 
@@ -84,10 +84,11 @@ class LocatedItem(NamedTuple):
 class HawserStore(BaseStore):
     """Stores LangGraph's long-term memory in Hawser, for sync and async graphs.
 
-    A namespace is an agent: the items of ``("users", "42")`` are the JSON state of ``langgraph-store/users/42``.
-    The store is designed for up to about 10,000 items per namespace, or 2,000 vectors of 1,536 dimensions.
-    ``index`` and ``ttl`` are the settings of LangGraph's own stores, except that ``omit_expired`` is on by default.
-    A semantic search compares the query with every vector.
+    A namespace is an agent: the items of ``("users", "42")`` are the JSON state of
+    ``langgraph-store/users/42``. The store is designed for up to about 10,000 items per namespace,
+    or 2,000 vectors of 1,536 dimensions. ``index`` and ``ttl`` are the settings of LangGraph's own
+    stores, except that ``omit_expired`` is on by default. A semantic search compares the query with
+    every vector.
     """
 
     supports_ttl = True
@@ -122,7 +123,9 @@ class HawserStore(BaseStore):
         pool_config: object = None,
         **options: Any,
     ) -> Connection[Self]:
-        """Create a store as ``PostgresStore`` and ``AsyncPostgresStore`` do, for a ``with`` or ``async with`` block.
+        """Create a store as ``PostgresStore`` and ``AsyncPostgresStore`` do.
+
+        Use it in a ``with`` or ``async with`` block.
 
         Args:
             conn_string: The addresses of nodes, or ``file:PATH`` for a local folder.
@@ -131,7 +134,8 @@ class HawserStore(BaseStore):
             **options: Further arguments of the class, such as ``index`` and ``ttl``.
 
         Returns:
-            A context manager that yields the store, and then stops its sweeper and closes its connections.
+            A context manager that yields the store, and then stops its sweeper and closes its
+            connections.
 
         Raises:
             Invalid: The connection string is for PostgreSQL, or is not a valid address.
@@ -148,7 +152,9 @@ class HawserStore(BaseStore):
         self.hawser.close()
 
     def setup(self) -> Ready:
-        """Do nothing, because Hawser needs no tables. The method exists for programs that were written for PostgreSQL.
+        """Do nothing, because Hawser needs no tables.
+
+        The method exists for programs that were written for PostgreSQL.
 
         Returns:
             An object that async programs can await.
@@ -163,7 +169,10 @@ class HawserStore(BaseStore):
             and len((name := savable(self.hawser, name)).encode()) <= MAX_NAME
         ):
             return name
-        return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
+        return (
+            f"{self._stem(namespace[:-1])}/{HASHED}"
+            f"{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
+        )
 
     def _stem(self, namespace: tuple[str, ...]) -> str:
         """Return the name for the longest prefix of a namespace that leaves room for a hash."""
@@ -226,9 +235,9 @@ class HawserStore(BaseStore):
         self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]
     ) -> list[Result]:
         results: list[Result] = []
-        puts: dict[
-            str, tuple[dict[str, Stored | None], dict[str, str]]
-        ] = {}  # by name; an invalid item fails before any write
+        # The puts by agent name. They are collected first, so that an invalid item fails before any
+        # write.
+        puts: dict[str, tuple[dict[str, Stored | None], dict[str, str]]] = {}
         for op in ops:
             if isinstance(op, GetOp):
                 results.append(self._get(op))
@@ -330,7 +339,7 @@ class HawserStore(BaseStore):
             )
 
     def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
-        """Return the matching items below a prefix, ordered by similarity to the query and then newest first."""
+        """Return the matching items below a prefix, the most similar and then the newest first."""
         query = unit(queries[op.query]) if op.query and op.query in queries else None
         if op.query and query is None:
             _warn("search() ignores the query, and returns the newest items that match the filter")
@@ -343,7 +352,8 @@ class HawserStore(BaseStore):
                     similarity = score(query, entry.item.get("vectors", ())) if query else None
                     if query and similarity is None and "vectors" in entry.item:
                         warnings.warn(
-                            "HawserStore has items whose vectors have a different length: put() them again",
+                            "HawserStore has items whose vectors have a different length: "
+                            "put() them again",
                             stacklevel=1,
                         )
                     yield similarity, entry
@@ -387,7 +397,10 @@ class HawserStore(BaseStore):
         ]
 
     def sweep_ttl(self) -> int:
-        """Delete the expired items, and return their number. No item expires while retention is paused after a restore."""
+        """Delete the expired items, and return their number.
+
+        No item expires while retention is paused after a restore.
+        """
         due = [
             (version.agent, namespace)
             for namespace, version in self._namespaces()
@@ -401,7 +414,10 @@ class HawserStore(BaseStore):
         )
 
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
-        """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
+        """Call :meth:`sweep_ttl` on a thread until the returned future is cancelled.
+
+        The default interval is five minutes.
+        """
         minutes = (
             sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
         )
@@ -451,7 +467,10 @@ def _by_text(texts: Sequence[str], vectors: Sequence[Vector]) -> dict[str, Vecto
 
 
 def _segments(namespace: tuple[str, ...]) -> list[str]:
-    """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
+    """Return the parts of a namespace as segments of a name.
+
+    An empty part would name the namespace above it.
+    """
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
         raise InvalidNamespaceError(
             f"a namespace must be a tuple of non-empty strings, not {namespace!r}"

@@ -3,8 +3,9 @@
 
 """Stores transcripts, the message lists that a TranscriptChannel passes incrementally.
 
-A checkpoint holds its whole transcript as the pieces of one value: first the id, then the entries. Two runs that
-append to one transcript therefore do not conflict. Transcripts are a beta feature since langgraph-checkpoint 4.4.
+A checkpoint holds its whole transcript as the pieces of one value: first the id, then the entries.
+Two runs that append to one transcript therefore do not conflict. Transcripts are a beta feature
+since langgraph-checkpoint 4.4.
 """
 
 from __future__ import annotations

@@ -16,8 +16,8 @@ from .._base.errors import Corrupt
 from ._messages import dumps_typed, loads_typed
 from .record import Value
 
-# An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece gets a new nonce. The first
-# piece is short, because it contains the length of a growing list.
+# An encrypted value is split into pieces. An unchanged piece keeps its ciphertext, and a new piece
+# gets a new nonce. The first piece is short, because it contains the length of a growing list.
 FIRST, OTHERS = 64, 1024
 MIN_PIECE = 16  # shorter pieces are not searched for
 
@@ -28,9 +28,8 @@ def dump(serde: SerializerProtocol, value: Any, before: Value | None = None) -> 
         kind, data = dumps_typed(serde, value)
         return Value(kind, (data,))
     kind, data = dumps_typed(serde.serde, value)
-    name, seal = serde.cipher.encrypt(
-        hashlib.sha256(data).digest()
-    )  # detects dropped or reordered pieces
+    # The seal detects dropped or reordered pieces.
+    name, seal = serde.cipher.encrypt(hashlib.sha256(data).digest())
     known = _decrypt(serde.cipher, before) if before and before.kind.endswith(f"+{name}") else []
     pieces = [
         (piece, ciphertext or serde.cipher.encrypt(piece)[1])
@@ -55,7 +54,10 @@ def load(serde: SerializerProtocol, value: Value) -> Any:
 
 
 def _decrypt(cipher: CipherProtocol, value: Value) -> list[tuple[bytes, bytes]]:
-    """Return the plaintext and ciphertext of each piece of a value. The plaintext is cached in the value."""
+    """Return the plaintext and ciphertext of each piece of a value.
+
+    The plaintext is cached in the value.
+    """
     if value.plain is None:
         name = value.kind.rpartition("+")[2]
         object.__setattr__(
@@ -82,7 +84,10 @@ def _cut(data: bytes, known: Sequence[tuple[bytes, bytes]]) -> Iterator[tuple[by
 def _find(
     data: bytes, at: int, known: Sequence[tuple[bytes, bytes]], first: int
 ) -> tuple[int, int]:
-    """Return the offset and index of the next known piece in data. Distant pieces are sampled at doubling steps."""
+    """Return the offset and index of the next known piece in data.
+
+    Distant pieces are sampled at doubling steps.
+    """
     step = 0
     while first + step < len(known):
         i = first + step

@@ -1,7 +1,10 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Makes the SDK interrupt a replay for the same tool calls as the recorded execution, whatever the tools' rules return."""
+"""Makes the SDK interrupt a replay for the same tool calls as the recorded execution.
+
+The results of the tools' rules do not change that.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,8 @@ Rule = bool | Callable[..., Any]  # the setting ``needs_approval`` of a tool
 class Overrides:
     """Replaces the rules of tools for one response of a model.
 
-    A permanent wrapper would change the behaviour of a function tool: if its rule is a function, the SDK demands an
-    approval for all arguments that the function cannot inspect.
+    A permanent wrapper would change the behaviour of a function tool: if its rule is a function,
+    the SDK demands an approval for all arguments that the function cannot inspect.
     """
 
     def __init__(
@@ -32,7 +35,7 @@ class Overrides:
         self._originals: list[tuple[Tool, dict[str, Any]]] = []
 
     def apply(self, tools: Sequence[Tool], output: Iterable[Mapping[str, Any]]) -> None:
-        """Replace the rules of the tools for whose calls the journal has a question or an outcome."""
+        """Replace the rules of the tools whose calls have a recorded question or outcome."""
         self.restore()
         approvals, calls = Approvals(self._run), dict[str, dict[str, Recorded]]()
         for item in output:
@@ -85,7 +88,10 @@ class Overrides:
 def follow_journal(
     run: AsyncRun, tool: ShellTool | ApplyPatchTool, key_of: Callable[[Any, str], str]
 ) -> None:
-    """Wrap the rule and the callback of the adapter's copy of a tool. ``key_of`` returns the step key of an action."""
+    """Wrap the rule and the callback of the adapter's copy of a tool.
+
+    ``key_of`` returns the step key of an action.
+    """
     rule = tool.needs_approval
 
     async def needs_approval(context: Any, action: Any, call_id: str) -> bool:
@@ -99,7 +105,10 @@ def follow_journal(
 
 
 def _rule_for(recorded: Mapping[str, Recorded], rule: Rule) -> Rule:
-    """Return the rule for the calls of one tool in one response. ``recorded`` has an entry for each call id."""
+    """Return the rule for the calls of one tool in one response.
+
+    ``recorded`` has an entry for each call id.
+    """
     if len(kinds := set(recorded.values())) == 1:
         return Recorded.QUESTION in kinds
 
@@ -121,7 +130,7 @@ async def _needs_approval(recorded: Recorded, rule: Rule, *arguments: Any) -> bo
 def _unless_asked(
     callback: Callable[..., Any] | None, recorded: Callable[[str], Recorded]
 ) -> Callable[..., Any] | None:
-    """Return an ``on_approval`` callback that leaves a call with a recorded question to the person."""
+    """Return an ``on_approval`` callback that leaves a recorded question to the person."""
     if callback is None:
         return None
     return lambda context, item: (

@@ -1,10 +1,11 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Every use of the private parts of the OpenAI Agents SDK, and of the client ``openai`` that the SDK installs.
+"""Every use of the private parts of the OpenAI Agents SDK, and of its client ``openai``.
 
-The SDK's hooks can observe a call, but cannot replace it with a recorded result. The adapter therefore substitutes models,
-tools and sessions, and uses the SDK's own functions so that each substitute behaves like its original.
+The SDK's hooks can observe a call, but cannot replace it with a recorded result. The adapter
+therefore substitutes models, tools and sessions, and uses the SDK's own functions so that each
+substitute behaves like its original.
 """
 
 from __future__ import annotations
@@ -46,7 +47,8 @@ PARTS = {  # for durable runs
 _SESSION_HOOKS = {
     "agents.memory.SessionABC._take_history_window": "",
     "agents.memory.SessionABC._windowed_get_items": "",
-    "agents.memory.OpenAIResponsesCompactionSession._run_compaction_locked._get_compaction_snapshot": "",
+    "agents.memory.OpenAIResponsesCompactionSession._run_compaction_locked"
+    "._get_compaction_snapshot": "",
 }
 
 with RELEASE.checked({}):
@@ -65,18 +67,17 @@ with RELEASE.checked({}):
 with CLIENT.checked({"openai._models.add_request_id._request_id": ""}):
     from openai._models import construct_type
 
-if RELEASE.is_at_least(
-    "0.28"
-):  # older releases lack some of these parts, and their sessions work without them
+if RELEASE.is_at_least("0.28"):
+    # Older releases lack some of these parts, and their sessions work without them.
     RELEASE.check(PARTS | _SESSION_HOOKS)
 
 _sdk: Any = run_loop  # the functions with which the SDK's own streaming loop builds a response
-await_mutation = _await_mutation  # finishes a session's change although its caller is cancelled, as the SDK's sessions do
+# Finishes a session's change although its caller is cancelled, as the SDK's sessions do.
+await_mutation = _await_mutation
 
 T = TypeVar("T")
-Prepare = Callable[
-    [dict[str, Any]], tuple[Agent[Any], dict[str, Any]]
-]  # returns the agent and the options to run
+# Returns the agent and the options to run.
+Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]
 
 _agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar(
     "hawserdb tool", default=None
@@ -85,7 +86,10 @@ _agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = context
 
 @functools.cache
 def check_release() -> None:
-    """Raise ImportError if the SDK lacks a part that durable runs need. Sessions work without these parts."""
+    """Raise ImportError if the SDK lacks a part that durable runs need.
+
+    Sessions work without these parts.
+    """
     RELEASE.check(PARTS)
 
 
@@ -134,7 +138,7 @@ def model_response(
 
 @dataclasses.dataclass(frozen=True)
 class Snapshot:
-    """The newest items of a session, in the form that the SDK's compaction expects from its own sessions."""
+    """A session's newest items, in the form that the SDK's compaction expects of its sessions."""
 
     items: list[TResponseInputItem]
     complete: bool
@@ -144,13 +148,15 @@ class Snapshot:
 def add_session_hooks(kind: Any, snapshot: Callable[..., Awaitable[Snapshot | None]]) -> None:
     """Give a session class the two hooks that compaction needs if the session has a limit."""
     kind._get_compaction_snapshot = snapshot
-    kind._windowed_get_items = (
-        kind.get_items
-    )  # the SDK offers its window only to this method, and not to a subclass's override
+    # The SDK offers its window only to this method, and not to a subclass's override.
+    kind._windowed_get_items = kind.get_items
 
 
 def report_limit(session: SessionABC, limit: int | None) -> None:
-    """Report the limit of a read, so that the SDK drops tool results whose calls were cut off. Older releases lack this hook."""
+    """Report the limit of a read, so that the SDK drops tool results whose calls were cut off.
+
+    Older releases lack this hook.
+    """
     if hasattr(session, "_take_history_window") and (window := session._take_history_window()):
         window.limit = limit
 
@@ -158,21 +164,19 @@ def report_limit(session: SessionABC, limit: int | None) -> None:
 class SessionProxy:
     """The base of an object that the SDK must treat as the session that the object wraps."""
 
-    _get_items_with_generation = _add_items_with_generation = (
-        None  # the SDK would bypass the steps through these methods
-    )
+    # The SDK would bypass the steps through these methods.
+    _get_items_with_generation = _add_items_with_generation = None
 
     _session: Any
 
     @property  # type: ignore[misc]
-    def __class__(
-        self,
-    ) -> Any:  # the SDK writes different items to conversations that OpenAI stores
+    def __class__(self) -> Any:
+        # The SDK writes different items to conversations that OpenAI stores.
         return type(self._session)
 
 
 async def call_session(session: Any, method: str, *args: Any, wrapper: Any) -> Any:
-    """Call a session's method as the SDK does, which passes ``wrapper`` only to a session that accepts it."""
+    """Call a session's method as the SDK does: with ``wrapper`` only if the session accepts it."""
     return await _call_session_method(
         getattr(session, method), *args, wrapper=_get_session_wrapper(session, wrapper)
     )
@@ -184,7 +188,10 @@ Invoke = Callable[[ToolContext[Any], str], Awaitable[Any]]
 
 
 class _Invoker(_FailureHandlingFunctionToolInvoker):
-    """Calls a function in place of the SDK's invoker. An approval policy inspects the arguments through that invoker."""
+    """Calls a function in place of the SDK's invoker.
+
+    An approval policy inspects the arguments through that invoker.
+    """
 
     def __init__(self, original: _FailureHandlingFunctionToolInvoker, invoke: Invoke) -> None:
         vars(self).update(vars(original))
@@ -211,7 +218,10 @@ def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
 async def invoke_tool(
     tool: FunctionTool, context: ToolContext[Any], arguments: str
 ) -> tuple[Any, bool]:
-    """Call a tool with its timeout. Return the output, and whether that output is the SDK's text for an error."""
+    """Call a tool with its timeout.
+
+    Return the output, and whether that output is the SDK's text for an error.
+    """
     result = await _invoke_function_tool_with_metadata(
         function_tool=tool, context=context, arguments=arguments
     )
@@ -219,7 +229,7 @@ async def invoke_tool(
 
 
 def mark_failed(context: ToolContext[Any]) -> None:
-    """Mark the output of a call as the SDK's text for an error, to which no output schema applies."""
+    """Mark a call's output as the SDK's text for an error, to which no output schema applies."""
     setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
 
 
@@ -230,7 +240,10 @@ def agent_of(tool: FunctionTool) -> Agent[Any] | None:
 
 @contextlib.contextmanager
 def intercepting(agent: Agent[Any], prepare: Prepare) -> Iterator[None]:
-    """Let ``prepare`` replace the agent and the options of the run that an agent's tool starts in the block."""
+    """Let ``prepare`` replace the agent and options of the run that an agent tool starts.
+
+    This applies during the block.
+    """
     token = _agent_tool.set((agent, prepare))
     try:
         with _wrapped_runner():
@@ -240,7 +253,10 @@ def intercepting(agent: Agent[Any], prepare: Prepare) -> Iterator[None]:
 
 
 class _Runner:
-    """Wraps the SDK's default runner, the only way to reach the agent inside ``as_tool()``. Other runs pass through."""
+    """Wraps the SDK's default runner, the only way to reach the agent inside ``as_tool()``.
+
+    Other runs pass through.
+    """
 
     def __init__(self, runner: Any) -> None:
         self._runner = runner
@@ -264,7 +280,7 @@ _wrapping = threading.Lock()
 
 @contextlib.contextmanager
 def _wrapped_runner() -> Iterator[None]:
-    """Make a _Runner the SDK's default runner, and restore the previous runner when the last agent tool has ended."""
+    """Make a _Runner the SDK's default runner, until the last agent tool has ended."""
     with _wrapping:
         runner: Any = get_default_agent_runner()
         if not isinstance(runner, _Runner):
@@ -277,11 +293,11 @@ def _wrapped_runner() -> Iterator[None]:
         with _wrapping:
             runner.users -= 1
             previous = runner._runner
-            if (
-                not runner.users and get_default_agent_runner() is runner
-            ):  # the program may have set its own runner meanwhile
+            if not runner.users and get_default_agent_runner() is runner:
+                # The program may have set its own runner meanwhile.
                 set_default_agent_runner(previous)
 
 
-# The SDK has no list of the item types that hold the result of a tool call. Their names end with this suffix.
+# The SDK has no list of the item types that hold the result of a tool call. Their names end with
+# this suffix.
 OUTPUT_SUFFIX = "_call_output"

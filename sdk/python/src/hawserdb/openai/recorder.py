@@ -30,12 +30,10 @@ class Recorder:
     def __init__(self, steps: Steps, config: RunConfig) -> None:
         compat.check_release()
         self._steps = steps
-        self._agents: dict[
-            int, tuple[Agent[Any], Agent[Any]]
-        ] = {}  # holds the original too, so that its id is not reused
-        self._inner: dict[
-            str, Recorder
-        ] = {}  # recorders for calls of agents that are used as tools
+        # Each entry holds the original agent too, so that its id is not reused.
+        self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}
+        # Recorders for calls of agents that are used as tools.
+        self._inner: dict[str, Recorder] = {}
         self._config = dataclasses.replace(
             config, model=self._model(config.model), model_provider=_Provider(steps, config)
         )
@@ -73,7 +71,10 @@ class Recorder:
         return self._agents[id(agent)][1]
 
     def keys_of(self, item: ToolApprovalItem) -> list[str]:
-        """Return the keys of the steps with which an interrupted call can begin. Its agent may be used as a tool."""
+        """Return the keys of the steps with which an interrupted call can begin.
+
+        Its agent may be used as a tool.
+        """
         if id(item.agent) in self._agents and self._agents[id(item.agent)][1] is item.agent:
             return self._steps.keys_of(item.name, item.call_id)
         return [key for inner in self._inner.values() for key in inner.keys_of(item)]
@@ -91,7 +92,10 @@ class Recorder:
         return dataclasses.replace(handoff, on_invoke_handoff=invoke)
 
     def _model(self, model: str | Model | None) -> str | Model | None:
-        """Return a recorded model. A name stays a name, from which the SDK takes default settings."""
+        """Return a recorded model.
+
+        A name stays a name, from which the SDK takes default settings.
+        """
         return recorded_model(self._steps, model) if isinstance(model, Model) else model
 
     def _tool(self, tool: Tool) -> Tool:
@@ -101,19 +105,20 @@ class Recorder:
         return self._agent_tool(tool, agent) if agent else tools.function_tool(self._steps, tool)
 
     def _agent_tool(self, tool: FunctionTool, agent: Agent[Any]) -> FunctionTool:
-        """Return the copy of an agent tool. Its call is not a step, because the SDK calls it again after each approval."""
+        """Return the copy of an agent tool.
+
+        Its call is not a step, because the SDK calls it again after each approval.
+        """
         run, as_one_step = self._steps.run, tools.function_tool(self._steps, tool)
         self._steps.inner_agents[tool.name] = agent.name
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
             key = self._steps.tool_key(tool.name, context.tool_call_id)
-            if key not in self._inner and "result" in (
-                run.sync._execution.journal.step(key) or {}
-            ):  # recorded by 0.1.0
+            if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):
+                # Release 0.1.0 has recorded the call.
                 result = await as_one_step.on_invoke_tool(context, arguments)
-                if (
-                    result is not None or run.sync._is_in_old_part()
-                ):  # otherwise the agent had stopped for an approval
+                # In an old record, None means that the agent had stopped for an approval.
+                if result is not None or run.sync._is_in_old_part():
                     return result
 
             def prepare(given: dict[str, Any]) -> tuple[Agent[Any], dict[str, Any]]:

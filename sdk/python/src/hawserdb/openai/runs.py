@@ -39,10 +39,11 @@ async def run_agent(
 ) -> RunResult:
     """Run an agent within a durable workflow, as ``Runner.run`` does.
 
-    Each model response, each tool result and each use of the ``session`` is a step of the run, and is not repeated.
-    Changes that tools make to ``context`` are recorded with their results. Tools that need an approval ask a
-    person. ``key`` distinguishes two calls of the same agent; the default is the agent's name. With ``stream``, the
-    model's text goes to the run's output stream while the model writes it.
+    Each model response, each tool result and each use of the ``session`` is a step of the run, and
+    is not repeated. Changes that tools make to ``context`` are recorded with their results. Tools
+    that need an approval ask a person. ``key`` distinguishes two calls of the same agent; the
+    default is the agent's name. With ``stream``, the model's text goes to the run's output stream
+    while the model writes it.
     """
     async with _recorder(run, key or agent.name, run_config, stream) as recorder:
         begin: str | list[TResponseInputItem] | RunState[Any] = input
@@ -63,7 +64,10 @@ def run_agent_streamed(
     run_config: RunConfig | dict[str, Any] | None = None,
     **kwargs: Any,
 ) -> StreamedRun:
-    """Streaming version of :func:`run_agent`, like ``Runner.run_streamed``. The agent runs while you read ``stream_events()``."""
+    """Streaming version of :func:`run_agent`, like ``Runner.run_streamed``.
+
+    The agent runs while you read ``stream_events()``.
+    """
 
     async def results() -> AsyncGenerator[RunResultStreaming, None]:
         async with _recorder(run, key or agent.name, run_config, stream) as recorder:
@@ -81,14 +85,20 @@ def run_agent_streamed(
 
 
 class StreamedRun:
-    """A streamed agent run that continues after approvals. It has the attributes of the SDK's ``RunResultStreaming``."""
+    """A streamed agent run that continues after approvals.
+
+    It has the attributes of the SDK's ``RunResultStreaming``.
+    """
 
     def __init__(self, results: AsyncGenerator[RunResultStreaming, None]) -> None:
         self._results = results
         self._result: RunResultStreaming | None = None
 
     async def stream_events(self) -> AsyncIterator[StreamEvent]:
-        """Yield the events. A resumed run yields the events of recorded responses again, with their deltas joined."""
+        """Yield the events.
+
+        A resumed run yields the events of recorded responses again, with their deltas joined.
+        """
         async with contextlib.aclosing(self._results):
             async for result in self._results:
                 self._result = result
@@ -120,13 +130,15 @@ async def _recorder(
 async def _ask(
     run: AsyncRun, recorder: Recorder, result: RunResult | RunResultStreaming
 ) -> RunState[Any]:
-    """Ask a person about each tool call that needs an approval, and return the state from which the agent resumes."""
+    """Ask a person about each tool call that needs an approval.
+
+    Return the state from which the agent resumes.
+    """
     state = result.to_state()
     for item in result.interruptions:
         arguments = item.arguments
-        if (
-            arguments is None and not run.sync._execution.journal.is_old
-        ):  # old runs identify their questions by the text
+        # Old runs identify their questions by the text.
+        if arguments is None and not run.sync._execution.journal.is_old:
             call = (
                 item.raw_item
                 if isinstance(item.raw_item, dict)

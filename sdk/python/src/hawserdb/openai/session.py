@@ -24,8 +24,8 @@ from . import compat
 class HawserSession(SessionABC):
     """A session whose history is stored in a Hawser agent, ``sessions/<session_id>``.
 
-    Several processes may use a session concurrently without losing items. Added items remain if the run that added
-    them is cancelled.
+    Several processes may use a session concurrently without losing items. Added items remain if the
+    run that added them is cancelled.
     """
 
     session_settings: SessionSettings | None
@@ -57,7 +57,7 @@ class HawserSession(SessionABC):
     async def _snapshot_for_compaction(
         self, limit: int, *, prune_prefix: Callable[[TResponseInputItem], bool] | None = None
     ) -> compat.Snapshot | None:
-        """Return the newest items for the SDK's compaction, which can then replace some of them atomically.
+        """Return the newest items for the SDK's compaction, which replaces some atomically.
 
         The replacement also removes the oldest items for which ``prune_prefix`` returns true.
         """

@@ -25,28 +25,25 @@ from .stream import collect, write_text
 
 ANSWER = TypeAdapter(ModelResponse)
 SESSION = "the session"  # the step's name in errors
-ALL = (
-    2**31 - 1
-)  # a limit that selects all items, because None selects the limit in the session's settings
-PARTS = (
-    "delta",
-    "logprobs",
-    "sequence_number",
-    "obfuscation",
-)  # the fields in which two deltas of one text differ
+# A limit that selects all items, because None selects the limit in the session's settings.
+ALL = 2**31 - 1
+# The fields in which two deltas of one text differ.
+PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")
 
 
 class Steps:
-    """Names the steps of one agent call. ``outer`` is the key prefix if the agent is itself used as a tool."""
+    """Names the steps of one agent call.
+
+    ``outer`` is the key prefix if the agent is itself used as a tool.
+    """
 
     def __init__(self, run: AsyncRun, key: str, outer: str = "", *, stream: bool = False) -> None:
         self.run, self.outer, self._key = run, outer, outer + key
         self.stream = stream  # whether the text of responses goes to the run's output stream
         self._counts: collections.Counter[str] = collections.Counter()
         self.context: Any = None  # the ``context`` argument of the runner
-        self.inner_agents: dict[
-            str, str
-        ] = {}  # the names of the agents that are used as tools, by the name of the tool
+        # The names of the agents that are used as tools, by the name of the tool.
+        self.inner_agents: dict[str, str] = {}
         self.overrides = Overrides(run, self.keys_of)
 
     def tool_key(self, tool: str | None, call_id: str | None) -> str:
@@ -54,7 +51,10 @@ class Steps:
         return f"{self.outer}{tool} {call_id}"
 
     def keys_of(self, tool: str | None, call_id: str | None) -> list[str]:
-        """Return the keys of the steps with which a tool call can begin. An agent that is a tool begins with its model."""
+        """Return the keys of the steps with which a tool call can begin.
+
+        An agent that is a tool begins with its model.
+        """
         key = self.tool_key(tool, call_id)
         if tool not in self.inner_agents:
             return [key]
@@ -90,7 +90,10 @@ class Steps:
     async def added(
         self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any
     ) -> Any:
-        """Return the result of a step that 0.1.0 did not record. A plain function runs on the event loop, as in the SDK."""
+        """Return the result of a step that 0.1.0 did not record.
+
+        A plain function runs on the event loop, as in the SDK.
+        """
 
         async def work(*_: Any) -> Any:
             return await awaited(call())
@@ -102,7 +105,10 @@ class Steps:
         )
 
     def compared(self, instructions: str | None, items: Any) -> tuple[str | None, Any]:
-        """Return the parts of a model's input that must be the same on replay. Instructions may change, as a date does."""
+        """Return the parts of a model's input that must be the same on replay.
+
+        Instructions may change, as a date does.
+        """
         if not ignores_instructions(self.run.sync):
             return instructions, items
         if not isinstance(items, list):
@@ -124,10 +130,10 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
     async def get_response(
         system_instructions: str | None,
-        input: Any,
+        input: Any,  # noqa: A002
         *args: Any,
-        **kwargs: Any,  # noqa: A002
-    ) -> ModelResponse:  # noqa: A002, RUF100
+        **kwargs: Any,
+    ) -> ModelResponse:
         async def ask(*_: Any) -> Any:
             if steps.stream:
                 events = write_text(
@@ -152,13 +158,12 @@ def recorded_model(steps: Steps, model: Model) -> Model:
 
     async def stream_response(
         system_instructions: str | None,
-        input: Any,
+        input: Any,  # noqa: A002
         *args: Any,
-        **kwargs: Any,  # noqa: A002
-    ) -> AsyncIterator[Any]:  # noqa: A002, RUF100
-        live: asyncio.Queue[Any] = (
-            asyncio.Queue()
-        )  # the events of one response; None follows the last event
+        **kwargs: Any,
+    ) -> AsyncIterator[Any]:
+        # The events of one response; None follows the last event.
+        live: asyncio.Queue[Any] = asyncio.Queue()
         is_live = False
 
         async def ask(*_: Any) -> list[Any]:
@@ -168,9 +173,8 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             source = model.stream_response(system_instructions, _paired(input), *args, **kwargs)
             async for event in write_text(source) if steps.stream else source:
                 _join(events, _plain(event))
-                if (
-                    event.type != "response.completed"
-                ):  # the agent acts on that event, so it has to be recorded first
+                if event.type != "response.completed":
+                    # The agent acts on that event, so it has to be recorded first.
                     live.put_nowait(event)
             return events
 
@@ -184,9 +188,8 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             )
         )
         step.add_done_callback(lambda _: live.put_nowait(None))
-        step.add_done_callback(
-            lambda _: step.cancelled() or step.exception()
-        )  # the consumer may have stopped reading
+        # The consumer may have stopped reading.
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())
         try:
             while (event := await live.get()) is not None:
                 yield event
@@ -221,9 +224,10 @@ def _output_of(events: list[Any]) -> list[Any]:
 
 
 def _paired(items: Any) -> Any:
-    """Move each tool result before the first user message that follows its call, because OpenAI's API rejects a split pair.
+    """Move each tool result before the first user message that follows its call.
 
-    A session has such a pair if another run has added a turn while the call was waiting for approval.
+    OpenAI's API rejects a split pair. A session has such a pair if another run has added a turn
+    while the call was waiting for approval.
     """
     if not isinstance(items, list):
         return items
@@ -262,7 +266,10 @@ def _join(events: list[Any], event: dict[str, Any]) -> None:
 
 
 class RecordedSession(compat.SessionProxy):
-    """A session whose reads and changes are steps. A resumed run sees the original history, and adds nothing twice."""
+    """A session whose reads and changes are steps.
+
+    A resumed run sees the original history, and adds nothing twice.
+    """
 
     def __init__(self, steps: Steps, session: Any) -> None:
         self._steps, self._session = steps, session
@@ -311,7 +318,10 @@ class RecordedSession(compat.SessionProxy):
             )
 
     async def pop_item(self, *, wrapper: Any = None) -> Any:
-        """Remove the newest item. A second attempt would remove another item, so a person decides about that."""
+        """Remove the newest item.
+
+        A second attempt would remove another item, so a person decides about that.
+        """
         return await self._step("pop_item", wrapper=wrapper, once=True)
 
     async def clear_session(self, *, wrapper: Any = None) -> None:

@@ -15,7 +15,10 @@ from . import compat
 
 
 async def write_text(events: AsyncIterator[Any]) -> AsyncIterator[Any]:
-    """Yield the events of a response, and stream their text. Call it inside the step that records the response."""
+    """Yield the events of a response, and stream their text.
+
+    Call it inside the step that records the response.
+    """
     text = StepText()
     async for event in events:
         if event.type == "response.output_text.delta":
@@ -34,7 +37,10 @@ async def write_text(events: AsyncIterator[Any]) -> AsyncIterator[Any]:
 
 
 async def collect(events: AsyncIterator[Any], settings: ModelSettings | None) -> ModelResponse:
-    """Return the response that ``get_response`` would return, so that a run records the same step with and without streaming."""
+    """Return the response that ``get_response`` would return.
+
+    A run therefore records the same step with and without streaming.
+    """
     items: list[Any] = []
     response: Any = None
     error: Exception | None = None

@@ -32,11 +32,15 @@ from . import compat
 from .approvals import follow_journal
 from .steps import Steps, awaited
 
-FAILED = "hawser.failed"  # the only key of a result that holds the SDK's error text, to which no output schema applies
+# The only key of a result that holds the SDK's error text, to which no output schema applies.
+FAILED = "hawser.failed"
 
 
 def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> FunctionTool:
-    """Return the copy of a function tool. The timeout is part of the step, so that a replay times out in the same way."""
+    """Return the copy of a function tool.
+
+    The timeout is part of the step, so that a replay times out in the same way.
+    """
 
     async def invoke(context: ToolContext[Any], arguments: str) -> Any:
         async def call(*_: Any) -> Any:
@@ -70,9 +74,10 @@ def _kept(result: Any) -> Any:
 
 
 def native_tool(steps: Steps, tool: Tool) -> Tool:
-    """Return the copy of a tool other than a function tool, or the tool itself if OpenAI hosts it and it needs no approvals.
+    """Return the copy of a tool other than a function tool.
 
-    Errors of these tools are not retried: the SDK reports them to the model, or ends the run.
+    Return the tool itself if OpenAI hosts it and it needs no approvals. Errors of these tools are
+    not retried: the SDK reports them to the model, or ends the run.
     """
 
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
@@ -164,7 +169,10 @@ AsyncComputer.register(_Computer)
 
 
 def _provider(steps: Steps, given: Any) -> Any:
-    """Return a recorded computer for a computer, and a provider of recorded computers for a provider or a function."""
+    """Return a recorded computer for a computer.
+
+    For a provider or a function, return a provider of recorded computers.
+    """
     if isinstance(given, (Computer, AsyncComputer)):
         return _Computer(steps, given)
 

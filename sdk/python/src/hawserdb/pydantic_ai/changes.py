@@ -3,7 +3,8 @@
 
 """Records the side effects of tools and hooks on an agent run.
 
-The changes take effect immediately, as they do without Hawser. A step records them, and a replay reapplies them.
+The changes take effect immediately, as they do without Hawser. A step records them, and a replay
+reapplies them.
 """
 
 from __future__ import annotations
@@ -27,10 +28,8 @@ from .compat import (
 MESSAGES = TypeAdapter(list[ModelMessage])
 LOADS = TypeAdapter(list[CapabilityLoadRecord])
 INSTRUCTIONS = ("system-prompt", "instruction")  # prefixes of part kinds
-IDS = (
-    "run_id",
-    "conversation_id",
-)  # each process generates new ids, so a record stores "" for the ids of its own run
+# Each process generates new ids, so a record stores "" for the ids of its own run.
+IDS = ("run_id", "conversation_id")
 
 _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar(
     "hawserdb changes", default=()
@@ -38,7 +37,10 @@ _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar(
 
 
 def stable_parts(messages: list[ModelMessage]) -> list[Any]:
-    """Return the parts of messages that the model sees, without timestamps, which differ in each process."""
+    """Return the parts of messages that the model sees.
+
+    Timestamps are omitted, because they differ in each process.
+    """
     dumped = MESSAGES.dump_python(messages, mode="json")
     return [
         [message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])]
@@ -47,7 +49,10 @@ def stable_parts(messages: list[ModelMessage]) -> list[Any]:
 
 
 def without_instructions(messages: list[ModelMessage]) -> list[Any]:
-    """Return what ``stable_parts`` returns, except instructions and system prompts. Those may change on replay, as a date does."""
+    """Return what ``stable_parts`` returns, except instructions and system prompts.
+
+    Those may change on replay, as a date does.
+    """
     kept = (
         [part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)]
         for _, *parts in stable_parts(messages)
@@ -63,7 +68,10 @@ class History:
         self._dumps = MESSAGES.dump_python(messages, mode="json")
 
     def difference(self, messages: list[ModelMessage]) -> list[Any] | None:
-        """Return the new history, or None if it is unchanged. An unchanged message is represented by its index."""
+        """Return the new history, or None if it is unchanged.
+
+        An unchanged message is represented by its index.
+        """
         indexes = {id(message): index for index, message in enumerate(self._messages)}
         appended = set(map(id, compat.appended_messages(self._ctx)))
         entries: list[Any] = []
@@ -105,7 +113,10 @@ class History:
 
 
 class Changes:
-    """Collects the caller's changes to a run from now on. Parallel tools do not track the history."""
+    """Collects the caller's changes to a run from now on.
+
+    Parallel tools do not track the history.
+    """
 
     def __init__(self, ctx: RunContext[Any], *, with_history: bool) -> None:
         self._ctx, self._queue = ctx, run_queue(ctx)
@@ -117,9 +128,8 @@ class Changes:
         )
         self._effects = UnitSideEffects(execution_id="")
         self._has_ended = False
-        _open.set(
-            (*(outer for outer in _open.get() if not outer._has_ended), self)
-        )  # for the rest of the step's task
+        # The value lasts for the rest of the step's task.
+        _open.set((*(outer for outer in _open.get() if not outer._has_ended), self))
 
     def end(self) -> dict[str, Any]:
         """Return the changes as JSON."""
@@ -187,9 +197,8 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
         )
     elif "compaction" in changes:
         compat.compactions(ctx).requested = None
-    if (
-        "effects" in changes
-    ):  # a TypeAdapter knows only the event classes that exist when it is created
+    if "effects" in changes:
+        # A TypeAdapter knows only the event classes that exist when it is created.
         effects = TypeAdapter(UnitSideEffects).validate_python(changes["effects"])
         for pending in effects.enqueued:
             compat.enqueue(ctx, pending)
@@ -199,13 +208,19 @@ async def replay(ctx: RunContext[Any], changes: dict[str, Any]) -> None:
 
 
 def _capabilities(ctx: RunContext[Any]) -> list[Any]:
-    """Return the capabilities that a request for compaction can name: those of the agent, and their copies for the run."""
+    """Return the capabilities that a request for compaction can name.
+
+    These are the agent's capabilities, and their copies for the run.
+    """
     roots = (ctx.agent and ctx.agent.root_capability, ctx.root_capability)
     return [item for root in roots if root for item in leaf_capabilities(root)]
 
 
 def note(ctx: RunContext[Any], what: object) -> None:
-    """Record a message or event in the enclosing steps. An event that asks listeners for a decision is not replayed."""
+    """Record a message or event in the enclosing steps.
+
+    An event that asks listeners for a decision is not replayed.
+    """
     for changes in (
         item for item in _open.get() if not item._has_ended and item._ctx.run_id == ctx.run_id
     ):

@@ -3,8 +3,9 @@
 
 """Every use of the private parts of Pydantic AI.
 
-Pydantic AI's interface for durable engines forbids tools and hooks to change their run. The adapter allows those changes,
-so it must read them from the run's private state, and reapply them in a replay.
+Pydantic AI's interface for durable engines forbids tools and hooks to change their run. The adapter
+allows those changes, so it must read them from the run's private state, and reapply them in a
+replay.
 """
 
 from __future__ import annotations
@@ -42,7 +43,9 @@ _READ = {  # in addition to the names that the adapter imports
     "_appended_messages.AppendedMessages": "messages start",
     "_compaction_requests.CompactionRequests": "requested",
     "durable_exec.DurabilityEngineSpec": "_records_unit_failures",
-    "durable_exec.BaseDurabilityCapability": "_bind_to_agent _bind_models _find_model_id __init__._models_by_id",
+    "durable_exec.BaseDurabilityCapability": (
+        "_bind_to_agent _bind_models _find_model_id __init__._models_by_id"
+    ),
 }
 PARTS = {
     **{f"pydantic_ai.{path}": parameters for path, parameters in _PATCHED.items()},
@@ -74,7 +77,8 @@ with RELEASE.checked(PARTS):
 OutputSubmitted = _OutputSubmitted  # replaces a model request if the run already has its output
 Processor = Callable[[RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]]
 
-# wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
+# wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one
+# run.
 ENGINE_SPEC = DurabilityEngineSpec(
     engine_name="Hawser",
     durable_unit_noun="step",
@@ -84,14 +88,13 @@ ENGINE_SPEC = DurabilityEngineSpec(
     _records_unit_failures=True,
 )
 
-bare_handler: contextvars.ContextVar[Any] = contextvars.ContextVar(
-    "hawserdb handler"
-)  # without the wrap hooks of capabilities
+# The request's handler without the wrap hooks of capabilities.
+bare_handler: contextvars.ContextVar[Any] = contextvars.ContextVar("hawserdb handler")
 _recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that wrap_history has made
 
 
 class _Durability(BaseDurabilityCapability[Any]):
-    """Omits the registration of models and toolsets, because a step runs in the process of its workflow."""
+    """Registers no models and toolsets, because a step runs in the process of its workflow."""
 
     def _bind_to_agent(self, agent: Any) -> None:
         pass
@@ -117,7 +120,10 @@ def default_waiter() -> Any:
 
 
 def refresh_client(model: Any) -> None:
-    """Renew a model's HTTP client. Pydantic AI leaves that to an engine, and an earlier run may have used another event loop."""
+    """Renew a model's HTTP client.
+
+    Pydantic AI leaves that to an engine, and an earlier run may have used another event loop.
+    """
     model._refresh_http_client()
 
 
@@ -128,7 +134,10 @@ def run_scope(model: Any) -> contextlib.AbstractAsyncContextManager[object]:
 
 
 def adopt_saved(record: Any, entries: Any, saved_record: Any, saved_entries: list[Any]) -> None:
-    """Give the arguments of ``write_record`` the ids that were stored. ``save`` passes those ids on to its caller."""
+    """Give the arguments of ``write_record`` the ids that were stored.
+
+    ``save`` passes those ids on to its caller.
+    """
     object.__setattr__(record, "revision", saved_record.revision)
     entries[:] = saved_entries
 
@@ -142,7 +151,10 @@ def cancellation(ctx: RunContext[Any]) -> Any:
 
 
 def has_cancelled_itself(ctx: RunContext[Any]) -> bool:
-    """Report whether the program has cancelled the agent. A token or a deadline of this process does not cancel a continued run."""
+    """Report whether the program has cancelled the agent.
+
+    A token or a deadline of this process does not cancel a continued run.
+    """
     state: Any = ctx._cancellation
     return (
         state.cancel_requested
@@ -195,7 +207,10 @@ def count_tool_call(ctx: RunContext[Any]) -> None:
 
 
 def enqueue(ctx: RunContext[Any], pending: PendingMessage) -> None:
-    """Queue a recorded message with its id. The messages of parallel tools keep the order of the calls."""
+    """Queue a recorded message with its id.
+
+    The messages of parallel tools keep the order of the calls.
+    """
     queue = run_queue(ctx)
     order = ctx._tool_call_order()
     queue.append_in_call_order(pending, order) if order else queue.append(pending)
@@ -211,7 +226,10 @@ async def publish(ctx: RunContext[Any], event: Any) -> None:
 
 @functools.cache
 def watch_contexts(note: Callable[[RunContext[Any], object], None]) -> None:
-    """Patch RunContext to report queued messages and events. Pydantic AI's own mechanism forbids the other changes."""
+    """Patch RunContext to report queued messages and events.
+
+    Pydantic AI's own mechanism forbids the other changes.
+    """
     queue, publish = RunContext._queue_pending, RunContext._publish_event
 
     def queued(
@@ -241,7 +259,10 @@ class Phases(Protocol):
 
 @functools.cache
 def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> None:
-    """Surround the hooks of each agent's root capability. Calls outside of an agent with HawserDurability pass through."""
+    """Surround the hooks of each agent's root capability.
+
+    Calls outside of an agent with HawserDurability pass through.
+    """
     kind: Any = CombinedCapability
     wrap, before, prepare = (
         kind.wrap_model_request,
@@ -261,9 +282,8 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
     async def first(self: Any, ctx: RunContext[Any], request_context: Any, **kwargs: Any) -> Any:
         if self is not ctx.root_capability or not (request := request_of(ctx)):
             return await before(self, ctx, request_context, **kwargs)
-        if not resumes_suspended_response(
-            request_context
-        ):  # Pydantic AI's own hook does this first
+        if not resumes_suspended_response(request_context):
+            # Pydantic AI's own hook does this first.
             request_context = deliver_asap_messages(ctx, request_context)
         if await request.begin(0, ctx):
             request_context = await before(self, ctx, request_context, **kwargs)
@@ -277,9 +297,8 @@ def surround_hooks(request_of: Callable[[RunContext[Any]], Phases | None]) -> No
             request.tracked.resume()
             await request.begin(1, ctx)
             prepared = await prepare(self, ctx, request_context)
-            if (
-                request_context.streaming
-            ):  # the code that reads the stream runs during the step, and again on replay
+            if request_context.streaming:
+                # The code that reads the stream runs during the step, and again on replay.
                 request.tracked.suspend()
             return prepared
         return await prepare(self, ctx, request_context)
@@ -309,7 +328,7 @@ def wrap_history(
         [Processor, RunContext[Any], list[ModelMessage]], Awaitable[list[ModelMessage]]
     ],
 ) -> None:
-    """Pass each call of a class's ``process_history`` to a function, because no hook surrounds that method."""
+    """Pass each call of a class's ``process_history``, which no hook surrounds, to a function."""
     process = kind.process_history
     if (
         process is AbstractCapability.process_history

@@ -38,7 +38,8 @@ from . import compat, store_steps
 RECORD = TypeAdapter(ConversationRecord)
 LABEL = "conversation"
 
-# Pydantic AI requests entries by id alone, always after it has read their conversation's record in the same task.
+# Pydantic AI requests entries by id alone, always after it has read their conversation's record in
+# the same task.
 _last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar(
     "hawserdb conversation", default=None
 )
@@ -47,8 +48,8 @@ _last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar(
 class HawserConversationStore(ConversationStore):
     """Stores Pydantic AI conversations as the agents ``conversations/<conversation_id>``.
 
-    A fork gets its own copy of the entries that it keeps, under the same ids. So ``delete`` removes all messages of
-    a conversation, and leaves its forks intact.
+    A fork gets its own copy of the entries that it keeps, under the same ids. So ``delete`` removes
+    all messages of a conversation, and leaves its forks intact.
     """
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "conversations") -> None:
@@ -63,14 +64,20 @@ class HawserConversationStore(ConversationStore):
     async def load(
         self, conversation_id: str, *, limit: int | None = None, scope: str | None = None
     ) -> Conversation | None:
-        """Return a conversation, or None. In a coroutine workflow, outside of its steps, a replay gets the same revision."""
+        """Return a conversation, or None.
+
+        In a coroutine workflow, outside of its steps, a replay gets the same revision.
+        """
         with store_steps.recording():
             return await super().load(conversation_id, limit=limit, scope=scope)
 
     async def save(
         self, conversation: Conversation | AgentRunResult[Any], *, scope: str | None = None
     ) -> list[ConversationEntry]:
-        """Save a conversation, and return its new entries. In a coroutine workflow, outside of its steps, it saves only once."""
+        """Save a conversation, and return its new entries.
+
+        In a coroutine workflow, outside of its steps, it saves only once.
+        """
         with store_steps.recording():
             return await super().save(conversation, scope=scope)
 
@@ -101,9 +108,8 @@ class HawserConversationStore(ConversationStore):
                 or agent.name.count("/") != self._prefix.count("/") + 1
             ):
                 continue
-            text = text_in(
-                agent.version.labels, LABEL
-            )  # empty if the record is too long for labels
+            # The text is empty if the record is too long for labels.
+            text = text_in(agent.version.labels, LABEL)
             record = _record_in([text.encode()] if text else self._open[agent.name].read())
             if (
                 record
@@ -112,7 +118,10 @@ class HawserConversationStore(ConversationStore):
                 yield dataclasses.replace(record, conversation_id=own)
 
     async def read_entry(self, entry_id: str) -> ConversationEntry:
-        """Return an entry. Unless this task has just read its conversation, all conversations are searched for it."""
+        """Return an entry.
+
+        Unless this task has just read its conversation, all conversations are searched for it.
+        """
         return (await self.read_history(entry_id, limit=1))[0]
 
     async def read_history(
@@ -143,7 +152,7 @@ class HawserConversationStore(ConversationStore):
         new_entries: Sequence[ConversationEntry] = (),
         expected_revision: str | None,
     ) -> None:
-        """Save a record with its new entries atomically, if the stored record has ``expected_revision``."""
+        """Save a record and its new entries atomically, if it is at ``expected_revision``."""
         added = [_entry_line(entry) for entry in new_entries]
         if not store_steps.is_recording():
             return await _call(self._write, record, added, expected_revision)
@@ -151,7 +160,8 @@ class HawserConversationStore(ConversationStore):
         async def prepare() -> list[bytes]:
             return [*added, line_of(RECORD.dump_python(record, mode="json"))]
 
-        # Each replay generates other ids. The first ids are recorded, so that a repeated write recognizes its own result.
+        # Each replay generates other ids. The first ids are recorded, so that a repeated write
+        # recognizes its own result.
         name = f"{self._prefix}/{record.conversation_id}"
         *entries, last = await store_steps.step(f"{name}: prepare", prepare)
         first = RECORD.validate_python(json.loads(last))
@@ -199,7 +209,10 @@ class HawserConversationStore(ConversationStore):
         expected_revision: str,
         expected: ConversationDetails | None = None,
     ) -> ConversationRecord:
-        """Change the title or the metadata, if the stored record has ``expected_revision`` and the ``expected`` values."""
+        """Change the title or the metadata.
+
+        The stored record must have ``expected_revision`` and the ``expected`` values.
+        """
         wanted = {"revision": expected_revision, **(expected or {})}
 
         def edit(stored: ConversationRecord | None, _: list[bytes]) -> ConversationRecord | None:
@@ -214,7 +227,10 @@ class HawserConversationStore(ConversationStore):
         conversation_id: str,
         edit: Callable[[ConversationRecord | None, list[bytes]], ConversationRecord | None],
     ) -> ConversationRecord:
-        """Save the record that ``edit`` returns, with the entries that it has appended. If it returns None, raise a conflict."""
+        """Save the record that ``edit`` returns, with the entries that it has appended.
+
+        If it returns None, raise a conflict.
+        """
         text = ""
 
         def change(lines: list[bytes]) -> list[bytes] | None:
@@ -234,7 +250,7 @@ class HawserConversationStore(ConversationStore):
         return RECORD.validate_python(json.loads(text))
 
     async def delete_record(self, conversation_id: str, *, expected_revision: str) -> None:
-        """Delete a conversation with all of its messages, if its record has ``expected_revision``."""
+        """Delete a conversation with all its messages, if it is at ``expected_revision``."""
 
         def is_expected(lines: list[bytes]) -> bool:
             return (
@@ -248,7 +264,10 @@ class HawserConversationStore(ConversationStore):
 def _record_in(
     lines: list[bytes] | None, conversation_id: str | None = None
 ) -> ConversationRecord | None:
-    """Parse the record in the last line. ``conversation_id`` replaces the stored id, which in a copy names the original."""
+    """Parse the record in the last line.
+
+    ``conversation_id`` replaces the stored id, which in a copy names the original.
+    """
     record = RECORD.validate_python(json.loads(lines[-1])) if lines else None
     return (
         dataclasses.replace(record, conversation_id=conversation_id)

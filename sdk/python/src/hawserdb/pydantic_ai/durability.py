@@ -51,37 +51,33 @@ from .changes import Changes, note, replay
 from .request import Request, record_history, request_of
 from .steps import Steps, outcome_of, raise_recorded
 
-RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(
-    ToolReturn
-)  # without a type parameter, the adapter supports images and files
+# Without a type parameter, the adapter supports images and files.
+RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)
 # Bytes become base64, as for the model. Only a union can pass a config on to a dataclass.
 RECORDED: TypeAdapter[ToolReturn[Any] | None] = TypeAdapter(
     ToolReturn | None, config=ConfigDict(ser_json_bytes="base64")
 )
-ERRORS = {
-    "retry": ModelRetry,
-    "failed": ToolFailed,
-}  # the errors that a tool may report to the model instead of a result
+# The errors that a tool may report to the model instead of a result.
+ERRORS = {"retry": ModelRetry, "failed": ToolFailed}
 
 _steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar(
     "hawserdb agent", default=None
 )
-_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = (
-    weakref.WeakKeyDictionary()
-)  # counts agent runs per replay
-_patching = (
-    threading.Lock()
-)  # a worker starts runs on several threads, and a method that is wrapped twice records twice
+# Counts agent runs per replay.
+_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()
+# A worker starts runs on several threads, and a method that is wrapped twice records twice.
+_patching = threading.Lock()
 
 
 class HawserDurability(compat._Durability):
-    """Records each model response, tool result, processed history and durable operation as a step of a durable run.
+    """Records the work of an agent as steps of a durable run.
 
-    Pass it to ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it finds the
-    current run itself, and does nothing outside a coroutine workflow. Tools that require an approval ask a person.
-    Changes that steps make to ``deps`` are recorded with their results. ``key`` distinguishes two calls of the same
-    agent; the default is the agent's name. With ``stream``, the model's text goes to the run's output stream while
-    the model writes it.
+    Each model response, tool result, processed history and durable operation is a step. Pass it to
+    ``agent.run`` with the ``run``, or add it to the agent without a run. In the second case it
+    finds the current run itself, and does nothing outside a coroutine workflow. Tools that require
+    an approval ask a person. Changes that steps make to ``deps`` are recorded with their results.
+    ``key`` distinguishes two calls of the same agent; the default is the agent's name. With
+    ``stream``, the model's text goes to the run's output stream while the model writes it.
     """
 
     engine_spec = compat.ENGINE_SPEC
@@ -89,13 +85,13 @@ class HawserDurability(compat._Durability):
     def __init__(self, run: AsyncRun | None = None, *, key: str = "", stream: bool = False) -> None:
         if not isinstance(run, AsyncRun | None):
             raise TypeError(
-                f"HawserDurability requires the run of an `async def` workflow, not a {type(run).__name__}"
+                "HawserDurability requires the run of an `async def` workflow, "
+                f"not a {type(run).__name__}"
             )
         super().__init__(name=key or "agent")
         self._run, self._key, self._stream = run, key, stream
-        self._counts: collections.Counter[Any] = (
-            collections.Counter()
-        )  # shared by all agents that get this capability with a run
+        # All agents that get this capability with a run share these counts.
+        self._counts: collections.Counter[Any] = collections.Counter()
         with _patching:
             compat.watch_contexts(note)
             compat.surround_hooks(request_of)
@@ -110,7 +106,10 @@ class HawserDurability(compat._Durability):
         return _Backend(self)
 
     def get_ordering(self) -> Any:
-        """Keep the position in the list of capabilities if a run was given. Later capabilities' wrap hooks run inside steps."""
+        """Keep the position in the list of capabilities if a run was given.
+
+        Later capabilities' wrap hooks run inside steps.
+        """
         return None if self._run else super().get_ordering()
 
     def external_event_waiter(self) -> Any:
@@ -134,7 +133,10 @@ class HawserDurability(compat._Durability):
         return steps if steps and steps.owner is self else self._begin(self.agent)
 
     async def before_run(self, ctx: RunContext[Any]) -> None:
-        """Accept a cancellation token, which the base class refuses. A continued run is not cancelled by an earlier token."""
+        """Accept a cancellation token, which the base class refuses.
+
+        A continued run is not cancelled by an earlier token.
+        """
 
     async def wrap_run(self, ctx: RunContext[Any], *, handler: Any) -> Any:
         """Number the steps of one run of the agent."""
@@ -190,7 +192,10 @@ class HawserDurability(compat._Durability):
                 yield event
 
     async def before_model_request(self, ctx: RunContext[Any], request_context: Any) -> Any:
-        """Leave the model unchanged. The base class would replace it with one that cannot stream."""
+        """Leave the model unchanged.
+
+        The base class would replace it with one that cannot stream.
+        """
         return request_context
 
     prepare_model_request = before_model_request
@@ -204,7 +209,10 @@ class HawserDurability(compat._Durability):
         args: dict[str, Any],
         handler: Any,
     ) -> Any:
-        """Return the recorded result, or call the tool. Errors that the tool reports to the model are recorded too."""
+        """Return the recorded result, or call the tool.
+
+        Errors that the tool reports to the model are recorded too.
+        """
         if not self.in_durable_context:
             return await handler(args)
         steps = self._current()
@@ -284,7 +292,10 @@ class HawserDurability(compat._Durability):
         return await approvals.aallows(_call_of(call))
 
     async def _pass_deferral(self, ctx: RunContext[Any], call: ToolCallPart) -> None:
-        """Replay the step in which a tool has requested its approval, if another rule has deferred the call in this replay."""
+        """Replay the step in which a tool has requested its approval.
+
+        This is needed if another rule has deferred the call in this replay.
+        """
         steps = self._current()
         if call.tool_call_id in steps.deferred or not _is_deferral(
             Approvals(steps.run).next_record(_key_of(call)).get("result")
@@ -305,7 +316,7 @@ def _call_of(call: ToolCallPart) -> ToolCall:
 
 
 def _is_deferral(result: object) -> bool:
-    """Report whether the recorded result of a tool is its request for an approval that the call did not have yet."""
+    """Report whether a tool's recorded result requests an approval that the call lacked."""
     if not isinstance(result, dict) or "raised" not in result or "approved" in result:
         return False
     return isinstance(unpack_error(result["raised"]), ApprovalRequired)
@@ -338,9 +349,8 @@ class _Backend(JournalCallableOperationBackend[None]):
             return await body()
 
         steps = self._durability._current()
-        call = (
-            getattr(cache_key[-1], "tool_call_id", None) if cache_key else None
-        )  # each parallel tool call has its own counter
+        # Each parallel tool call has its own counter.
+        call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None
         kind = (
             name.strip("_")
             if hasattr(operation_id, "capability_id")

@@ -3,8 +3,8 @@
 
 """Keeps the order of tool results the same in each replay.
 
-Pydantic AI orders the results of one response by the approval rules of their tools. A replay with other rules would
-therefore give the model's step other arguments.
+Pydantic AI orders the results of one response by the approval rules of their tools. A replay with
+other rules would therefore give the model's step other arguments.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ def result_ids(messages: Sequence[ModelMessage]) -> list[str]:
 
 
 def asked_last(messages: Sequence[ModelMessage], asked: Container[str]) -> list[str]:
-    """Return the ids of the last tool calls in the order of their results, if all approvals have the same kind of rule."""
+    """Return the ids of the last tool calls in the order of their results.
+
+    This applies only if all approvals have the same kind of rule.
+    """
     response = next(
         (message for message in reversed(messages) if isinstance(message, ModelResponse)), None
     )

@@ -3,9 +3,9 @@
 
 """Records a model request as one step, including the hooks of all capabilities.
 
-A request has two phases: the hooks before it, and the attempts with their hooks. Between the phases Pydantic AI
-updates its own state, which it must also do in a replay. So a replay calls Pydantic AI's handler, and applies the
-recorded changes of each phase instead of running the hooks.
+A request has two phases: the hooks before it, and the attempts with their hooks. Between the phases
+Pydantic AI updates its own state, which it must also do in a replay. So a replay calls Pydantic
+AI's handler, and applies the recorded changes of each phase instead of running the hooks.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ _request: contextvars.ContextVar[Request | None] = contextvars.ContextVar(
 
 
 class Request:
-    """One model request. Its record contains the response, and the changes of each phase that began."""
+    """One model request.
+
+    Its record contains the response, and the changes of each phase that began.
+    """
 
     def __init__(self, steps: Steps, ctx: RunContext[Any], request_context: Any) -> None:
         self.steps, self.ctx, self._context = steps, ctx, request_context
@@ -51,7 +54,10 @@ class Request:
         self._recorded: dict[str, Any] | None = None  # set during a replay
 
     def _restore_order(self, messages: list[ModelMessage]) -> None:
-        """Put the last tool results into their recorded order. Records of 0.4.0 and earlier releases lack that order."""
+        """Put the last tool results into their recorded order.
+
+        Records of 0.4.0 and earlier releases lack that order.
+        """
         recorded = Approvals(self.steps.run).next_record(self._key).get("result")
         if not isinstance(recorded, dict):
             return
@@ -61,7 +67,10 @@ class Request:
             sort_results(messages, asked_last(messages, self.steps.asked))
 
     async def answer(self, handler: Any, *, stream: bool) -> ModelResponse:
-        """Return the recorded response, or call the handler. With ``stream``, readers end with the text of the response."""
+        """Return the recorded response, or call the handler.
+
+        With ``stream``, readers end with the text of the response.
+        """
         self.steps.text = None
         raised: list[BaseException] = []
         answers: list[ModelResponse] = []
@@ -107,10 +116,8 @@ class Request:
         return answers[0]
 
     async def _replay(self, outcome: dict[str, Any]) -> ModelResponse:
-        self._recorded, self._phases = (
-            outcome,
-            outcome.get("phases", [{}, {}]),
-        )  # 0.1.0 recorded only the response
+        # 0.1.0 recorded only the response.
+        self._recorded, self._phases = outcome, outcome.get("phases", [{}, {}])
         if self._phases:
             try:
                 await compat.bare_handler.get()(self._context)
@@ -126,7 +133,10 @@ class Request:
         return ANSWER.validate_python(outcome)
 
     async def begin(self, phase: int, ctx: RunContext[Any]) -> bool:
-        """Begin the first or second phase, and report whether its hooks have to run. A replay ends with its last phase."""
+        """Begin the first or second phase, and report whether its hooks have to run.
+
+        A replay ends with its last phase.
+        """
         if self._recorded is not None:
             await replay(ctx, self._phases[phase])
             if phase == len(self._phases) - 1:
@@ -151,7 +161,10 @@ def request_of(ctx: RunContext[Any]) -> Request | None:
 async def record_history(
     process: compat.Processor, ctx: RunContext[Any], messages: list[ModelMessage]
 ) -> list[ModelMessage]:
-    """Call a capability's ``process_history`` as a step, so that an interrupted request keeps its summary."""
+    """Call a capability's ``process_history`` as a step.
+
+    An interrupted request therefore keeps its summary.
+    """
     if not (request := request_of(ctx)):
         return await process(ctx, messages)
     processed: list[ModelMessage] = []

@@ -22,21 +22,24 @@ from ..durable._journal.failure import pack_error, unpack_error
 from . import compat
 
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
-CONTROL_FLOW_ERRORS = (
-    ModelRetry,
-    ApprovalRequired,
-    CallDeferred,
-)  # errors after which the agent continues, keeping the step's changes
+# Errors after which the agent continues, keeping the step's changes.
+CONTROL_FLOW_ERRORS = (ModelRetry, ApprovalRequired, CallDeferred)
 
 
 class _Unfinished(BaseException):
-    """Ends a step without recording an outcome; ``__cause__`` is the reason. A replay makes the call again."""
+    """Ends a step without recording an outcome; ``__cause__`` is the reason.
+
+    A replay makes the call again.
+    """
 
 
 async def outcome_of(
     call: Awaitable[dict[str, Any]], raised: list[BaseException]
 ) -> dict[str, Any]:
-    """Return the result of a call. An error after which the agent continues becomes a result, and is added to ``raised``."""
+    """Return the result of a call.
+
+    An error after which the agent continues becomes a result, and is added to ``raised``.
+    """
     try:
         return await call
     except CONTROL_FLOW_ERRORS as error:
@@ -59,25 +62,25 @@ class Steps:
     name: str
     counts: collections.Counter[tuple[str, str]]
     deps: Any = None  # for steps that get no RunContext
-    text: StepText | None = (
-        None  # of the latest model request, if that request streams and is not replayed
-    )
-    # The ids of the calls in the latest response:
-    deferred: set[str] = dataclasses.field(
-        default_factory=set
-    )  # their steps have raised ApprovalRequired
-    decided: set[str] = dataclasses.field(default_factory=set)  # they have needed an approval
-    asked: set[str] = dataclasses.field(default_factory=set)  # they have a question
-    has_overruled: bool = (
-        False  # the journal has taken precedence over the approval rule of such a call
-    )
+    # The text of the latest model request, if that request streams and is not replayed.
+    text: StepText | None = None
+    # The ids of the calls in the latest response that have raised ApprovalRequired, that have
+    # needed an approval, and that have a question.
+    deferred: set[str] = dataclasses.field(default_factory=set)
+    decided: set[str] = dataclasses.field(default_factory=set)
+    asked: set[str] = dataclasses.field(default_factory=set)
+    # Whether the journal has taken precedence over the approval rule of a deferred call.
+    has_overruled: bool = False
 
     def begin_response(self) -> None:
         """Forget the approvals of the previous response."""
         self.deferred, self.decided, self.asked, self.has_overruled = set(), set(), set(), False
 
     def next(self, kind: str) -> str:
-        """Return the key of the next step of a kind. Nested steps have their own counters, because a replay skips them."""
+        """Return the key of the next step of a kind.
+
+        Nested steps have their own counters, because a replay skips them.
+        """
         key = self.run.sync._execution.scope().outer, kind
         self.counts[key] += 1
         return f"{self.name}: {kind} {self.counts[key]}"
@@ -97,8 +100,9 @@ class Steps:
     ) -> tuple[dict[str, Any], bool]:
         """Return the result of a step, and whether it comes from the record without a call.
 
-        A step ends when its agent is cancelled, and ``ctx.cancel()`` is recorded as its outcome. If the
-        caller is cancelled because the run stops, a tool still runs to its end, so that it is not called twice.
+        A step ends when its agent is cancelled, and ``ctx.cancel()`` is recorded as its outcome. If
+        the caller is cancelled because the run stops, a tool still runs to its end, so that it is
+        not called twice.
         """
         working: list[Any] = []  # the task of the call, once it has begun
         is_given_up = False
@@ -118,9 +122,8 @@ class Steps:
             return {"cancelled": True} if compat.has_cancelled_itself(ctx) else result
 
         step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
-        step.add_done_callback(
-            lambda _: step.cancelled() or step.exception()
-        )  # the caller may no longer await the step
+        # The caller may no longer await the step.
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())
         try:
             outcome = await asyncio.shield(step)
         except _Unfinished as unfinished:
@@ -128,9 +131,8 @@ class Steps:
         except asyncio.CancelledError:
             is_given_up = not ctx.tool_call_id or compat.cancellation(ctx).cancel_requested
             (working[-1] if working and is_given_up else step).cancel()
-            with anyio.CancelScope(
-                shield=True
-            ):  # so that the step is recorded before the workflow continues
+            # Record the step before the workflow continues.
+            with anyio.CancelScope(shield=True):
                 await asyncio.wait([step])
             raise
         if outcome.get("cancelled"):

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Turns the reads and writes of a conversation's ``load`` and ``save`` into steps of the caller's durable run."""
+"""Makes the reads and writes of a conversation's ``load`` and ``save`` steps of a durable run."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _counts: weakref.WeakKeyDictionary[AsyncRun, collections.Counter[str]] = weakref
 
 
 def recording() -> contextlib.AbstractContextManager[None]:
-    """Return a block in which :func:`step` records, if the caller is a coroutine workflow outside of its steps."""
+    """Return a block in which :func:`step` records.
+
+    It records only if the caller is a coroutine workflow outside of its steps.
+    """
     run = current.get()
     return setting(
         _run,
