@@ -8,8 +8,7 @@ import { HawserError } from "hawserdb";
 import type { LeaseTerm, ProcessLease } from "hawserdb/adapter";
 import { labelOf } from "./labels.js";
 import type { Value } from "./record.js";
-import { type Active, type Labels, type Outcome, runningLabels } from "./status.js";
-import type { Takeover } from "./takeover.js";
+import { type Active, type Labels, type Outcome, runningLabels, type TakeoverState } from "./status.js";
 import type { ThreadLog } from "./thread-log.js";
 
 const defaultName = "LangGraph"; // the name of a graph that was compiled without one
@@ -49,7 +48,7 @@ export function outcomeOf(error: unknown): Outcome {
 /** A run of a root graph. It keeps a lease in the thread's labels while it is in progress. */
 export class Run implements Active {
   isSuperseded = false;
-  takeover: Takeover | undefined;
+  takeover: TakeoverState | undefined;
   stored: Value | undefined;
   /** The input of a tracked graph. */
   input: unknown;

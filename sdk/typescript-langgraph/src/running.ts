@@ -8,7 +8,6 @@
 import { type Checkpoint, ERROR, INTERRUPT, RESUME, TASKS } from "@langchain/langgraph-checkpoint";
 import { branchPrefix, joinPrefix, startChannel } from "./compat.js";
 import type { Record } from "./record.js";
-import type { ThreadLog } from "./thread-log.js";
 
 const markTimeout = 30_000; // ms after which a checkpoint's "running" label stops counting
 const pollInterval = 100; // ms between polls of a run in progress
@@ -16,13 +15,19 @@ const maxPolls = 40;
 const mark = "running"; // the label of a checkpoint with a run in progress; its value is the time when it was set
 const marked = new WeakMap<AbortSignal, string>(); // maps each run's abort signal to the id of the run's newest checkpoint
 
+/** The methods of `ThreadLog` that read and remove the label. */
+interface Checkpoints {
+  read(id: string): Promise<Record | undefined>;
+  change(id: string, apply: (record: Record | undefined) => Promise<Record | undefined>): Promise<unknown>;
+}
+
 /** Reports whether a run is working on a checkpoint. */
 export function isInProgress(record: Record | undefined): boolean {
   return Date.now() - Number(record?.labels[mark]) < markTimeout;
 }
 
 /** Waits up to 4 s for the run in progress to end. */
-export async function runEnded(log: ThreadLog): Promise<void> {
+export async function runEnded(log: Checkpoints): Promise<void> {
   for (let poll = 0; poll < maxPolls && isInProgress(await log.read("")); poll++) {
     await new Promise((resolve) => setTimeout(resolve, pollInterval));
   }
@@ -60,7 +65,7 @@ export function continuesAfter(writes: { channel: string }[]): boolean | undefin
 }
 
 /** Removes the "running" label from a run's newest checkpoint when the run is aborted. */
-export function unmarkOnAbort(signal: AbortSignal, log: ThreadLog, id: string): void {
+export function unmarkOnAbort(signal: AbortSignal, log: Checkpoints, id: string): void {
   const unmark = () => {
     const unmarked = log.change(marked.get(signal) as string, async (record) => record && withMark(record, false));
     unmarked.catch(() => {}); // if the removal fails, the label expires after markTimeout

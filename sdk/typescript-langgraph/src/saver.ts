@@ -56,7 +56,7 @@ import { type History, type Record, type Value, type Write, withWrites } from ".
 import { type Codec, configFor, loadRequest, resumedKey } from "./request.js";
 import { compiledOf, type Graph, Run, RunHandler, topicsOf } from "./run.js";
 import { continuesAfter, hasWork, isInProgress, mayHaveWork, runEnded, unmarkOnAbort, withMark } from "./running.js";
-import { type ResumeOptions, resume, type Threads, unfinished } from "./takeover.js";
+import { type ResumeOptions, resume, type Threads, takeoverToBegin, unfinished } from "./takeover.js";
 import { type Apply, ThreadLog } from "./thread-log.js";
 import { load, readerOf, seal } from "./values.js";
 
@@ -171,7 +171,8 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   async #begin(thread: unknown, topic: string, input: unknown): Promise<Run | undefined> {
     const log = await this.#log(new ThreadLocation(idOf(thread, "the thread id")));
-    if (log.takeover?.config && !log.takeover.run && input == null) return log.takeover.begin();
+    const takeover = takeoverToBegin(log);
+    if (takeover && input == null) return takeover.begin();
     if (!(await this.#threads.lease.hasQueues())) return undefined;
     const run = new Run(log, this.#prefix, topic);
     run.input = input;
@@ -707,7 +708,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
 /** Returns the run that reads its first checkpoint with a config, if its graph is tracked or a takeover resumes it. */
 async function runOf(log: ThreadLog, config: RunnableConfig): Promise<Run | undefined> {
-  const { takeover, status } = log;
+  const { status } = log;
   const follows = (run: Run) => !config.signal || run.follow(config.signal);
   const isMarked = config.configurable?.[resumedKey] !== undefined;
   const runs = [...status.runs] as Run[];
@@ -715,7 +716,8 @@ async function runOf(log: ThreadLog, config: RunnableConfig): Promise<Run | unde
   const tracked = runs.filter(isLikely).find(follows) ?? runs.find(follows);
   // An untracked run must not inherit the final status of an earlier tracked run.
   if (!status.active) status.stop = undefined;
-  if (tracked || !takeover?.config || takeover.run) return tracked;
+  const takeover = takeoverToBegin(log);
+  if (tracked || !takeover) return tracked;
   takeover.control = (config as { control?: object }).control;
   const run = await takeover.begin();
   follows(run);

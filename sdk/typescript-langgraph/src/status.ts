@@ -6,7 +6,8 @@
 // Every save of a run carries the id of a lease, and the save of its last checkpoint omits that id.
 // If the lease ends first, the cluster makes the thread due.
 
-import type { LeaseTerm } from "hawserdb/adapter";
+import type { RunnableConfig } from "@langchain/core/runnables";
+import type { DueClaim, LeaseTerm } from "hawserdb/adapter";
 import { isSameValue, type Value } from "./record.js";
 
 export const leaseLabel = "hawser.lease";
@@ -20,6 +21,15 @@ export type Labels = { [label: string]: string };
 /** How a run has ended. A drained run gets no status, because its thread is due at once. */
 export type Outcome = "done" | "waiting" | "failed" | "cancelled" | "drained";
 
+/** The parts of a takeover that its run and the log of its thread read. `Takeover` documents them. */
+export interface TakeoverState {
+  readonly claim: DueClaim;
+  readonly resumes: number;
+  readonly checkpoint: string;
+  readonly config: RunnableConfig | undefined;
+  readonly run: Active | undefined;
+}
+
 /** The parts of a run in progress that determine the status labels of its thread. */
 export interface Active {
   /** Whether the run's lease may have ended since its last save. */
@@ -27,7 +37,7 @@ export interface Active {
   /** Whether another process has saved the thread after the run lost its lease. */
   isSuperseded: boolean;
   /** Set if the run resumes a crashed thread. Such a run yields to every other writer. */
-  readonly takeover: object | undefined;
+  readonly takeover: TakeoverState | undefined;
   /** The run's serialized request. */
   readonly stored: Value | undefined;
   /** Returns the labels of a version in which `newest` is the newest checkpoint. */

@@ -12,7 +12,7 @@ import { CannotResume, ConcurrentRun } from "./errors.js";
 import { contentType, type Value } from "./record.js";
 import { type Codec, configFor, loadRequest } from "./request.js";
 import { compiledOf, type Graph, outcomeOf, Run, topicsOf } from "./run.js";
-import { crashedLabel, leaseLabel, type Outcome, resumesLabel, unsavedLabel } from "./status.js";
+import { crashedLabel, leaseLabel, type Outcome, resumesLabel, type TakeoverState, unsavedLabel } from "./status.js";
 import type { ThreadLog } from "./thread-log.js";
 
 const maxResumes = 3; // takeovers at one checkpoint after which a thread is no longer resumed
@@ -43,7 +43,7 @@ export interface ResumeOptions {
 }
 
 /** A claim on a crashed thread. The claim excludes other takeovers, but does not fence ordinary runs. */
-export class Takeover {
+export class Takeover implements TakeoverState {
   readonly claim: DueClaim;
   /** The number of earlier takeovers at the newest checkpoint. */
   readonly resumes: number;
@@ -133,6 +133,11 @@ export class Takeover {
     await this.detach(outcome);
     await this.claim.release(this.run ? undefined : delay);
   }
+}
+
+/** Returns the takeover by which this process resumes a thread, if it has not started its run yet. */
+export function takeoverToBegin({ takeover }: ThreadLog): Takeover | undefined {
+  return takeover instanceof Takeover && takeover.config && !takeover.run ? takeover : undefined;
 }
 
 /** Yields the configs of crashed threads until none is due or a run is drained. Without a graph, it selects all topics. */

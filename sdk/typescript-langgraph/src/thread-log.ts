@@ -12,8 +12,7 @@ import type { ThreadLocation } from "./location.js";
 import { asksLabel, labelled } from "./questions.js";
 import { contentType, pack, type Record, type Unpacked, unpack, type Value } from "./record.js";
 import { withMark } from "./running.js";
-import { type Active, crashedLabel, declinedLabel, type Labels, leaseLabel, ThreadStatus } from "./status.js";
-import type { Takeover } from "./takeover.js";
+import { type Active, crashedLabel, declinedLabel, type Labels, leaseLabel, type TakeoverState, ThreadStatus } from "./status.js";
 
 const maxCached = 4; // records that are cached per thread
 const maxReason = 170; // characters of a reason that always fit into a label
@@ -76,7 +75,7 @@ export class ThreadLog extends Remembered {
   /** The runs on the thread. A subgraph has none. */
   readonly status = new ThreadStatus();
   /** The takeover by which this process resumes the thread after a crash. */
-  takeover: Takeover | undefined;
+  takeover: TakeoverState | undefined;
   readonly #hawser: Hawser;
   readonly #unclaimed: Agent; // the handle for writes without a claim
   #agent: Agent;
@@ -113,7 +112,7 @@ export class ThreadLog extends Remembered {
    * Makes later writes use the claim of `takeover`. With `undefined`, later writes use no claim
    * again.
    */
-  async takeOver(takeover: Takeover | undefined, own = this.#unclaimed): Promise<void> {
+  async takeOver(takeover: TakeoverState | undefined, own = this.#unclaimed): Promise<void> {
     const before = this.takeover?.claim.own;
     this.takeover = takeover;
     this.users += takeover ? 1 : -1;

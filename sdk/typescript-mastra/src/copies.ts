@@ -8,7 +8,7 @@
 import type { ObservationalMemoryRecord, StorageMessageType, StorageWorkflowRun } from "@mastra/core/storage";
 import { textOfSegment } from "hawserdb/adapter";
 import { renameNestedRuns } from "./compat.js";
-import type { Row } from "./documents.js";
+import type { Row } from "./row.js";
 
 /** Returns the id of the thread, resource or run for which a row was originally written. */
 export function storedId([table, key, value]: Row): string {

@@ -9,11 +9,7 @@
 import { InMemoryDB } from "@mastra/core/storage";
 import { Rows, type RowsOf } from "hawserdb/records";
 import { adopt, documentOf, storedId } from "./copies.js";
-
-const tables = ["threads", "messages", "resources", "workflows", "observationalMemory"] as const;
-
-/** One entry of Mastra's in-memory database: a table name, a key and a value. */
-export type Row = [table: (typeof tables)[number], key: string, value: unknown];
+import { type Row, tables } from "./row.js";
 
 /** Adds rows to a database. */
 export function fill(rows: Row[], db = new InMemoryDB()): InMemoryDB {

@@ -3,8 +3,9 @@
 
 import { InMemoryDB, InMemoryMemory, type MemoryStorage, type StorageMessageType } from "@mastra/core/storage";
 import type { Hawser } from "hawserdb";
-import { Documents, Index, type Row } from "./documents.js";
+import { Documents, Index } from "./documents.js";
 import { Observations } from "./observations.js";
+import type { Row } from "./row.js";
 
 type Args<Method extends keyof MemoryStorage> = MemoryStorage[Method] extends (args: infer A) => unknown ? A : never;
 type Work<T> = (store: MemoryStorage, db: InMemoryDB) => Promise<T>;

@@ -4,7 +4,8 @@
 import { type StorageWorkflowRun, WorkflowsInMemory, WorkflowsStorage } from "@mastra/core/storage";
 import type { WorkflowRunState } from "@mastra/core/workflows";
 import type { Hawser } from "hawserdb";
-import { Documents, type Row } from "./documents.js";
+import { Documents } from "./documents.js";
+import type { Row } from "./row.js";
 
 type Args<Method extends keyof WorkflowsStorage> = WorkflowsStorage[Method] extends (args: infer A) => unknown ? A : never;
 

@@ -14,13 +14,6 @@ import { decodeRow, type Job, nameOf } from "hawserdb/records";
 import { defaultDeployment, hasEnded, runNameOf, tagValue, versionsBelow } from "./metadata.js";
 import type { Message } from "./queue.js";
 
-/** Returns the reason why a text cannot name a deployment, or `undefined` if it can. */
-export function deploymentProblem(id: unknown): string | undefined {
-  if (typeof id === "string" && /^[!-~]{1,100}$/.test(id) && id !== "latest") return undefined;
-  const rule = 'use up to 100 ASCII characters without spaces, such as a commit, and not "latest"';
-  return `${JSON.stringify(id)} is not a valid name for a deployment; ${rule}`;
-}
-
 /** An entry in the result of `Deployments.list`. */
 export interface DeploymentInfo {
   deployment: string;

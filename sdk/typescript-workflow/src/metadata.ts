@@ -19,6 +19,13 @@ const maxTag = 117; // bytes
 /** The deployment of a server without the setting, and of release 0.4.0. */
 export const defaultDeployment = "hawser";
 
+/** Returns the reason why a text cannot name a deployment, or `undefined` if it can. */
+export function deploymentProblem(id: unknown): string | undefined {
+  if (typeof id === "string" && /^[!-~]{1,100}$/.test(id) && id !== "latest") return undefined;
+  const rule = 'use up to 100 ASCII characters without spaces, such as a commit, and not "latest"';
+  return `${JSON.stringify(id)} is not a valid name for a deployment; ${rule}`;
+}
+
 /** The tag that all runs have. */
 export const runTag = "kind=workflow-run";
 

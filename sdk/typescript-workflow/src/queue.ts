@@ -11,10 +11,18 @@ import type { MessageId, Queue, QueuePayload, ValidQueueName } from "@workflow/w
 import { type Hawser, hasCode } from "hawserdb";
 import { decodeRow, type Job, type Jobs, type Work } from "hawserdb/records";
 import { currentDelivery, Delivery } from "./delivery.js";
-import { deploymentProblem } from "./deployments.js";
 import { logRetry } from "./errors.js";
 import { type Keys, keyIdOf } from "./keys.js";
-import { defaultDeployment, hasEnded, newestOf, runNameOf, tagOf, tagValue, versionsBelow } from "./metadata.js";
+import {
+  defaultDeployment,
+  deploymentProblem,
+  hasEnded,
+  newestOf,
+  runNameOf,
+  tagOf,
+  tagValue,
+  versionsBelow,
+} from "./metadata.js";
 import type { Shutdown } from "./shutdown.js";
 
 const handoverDelay = 500; // ms until another server may continue the message of a closing server
