@@ -47,11 +47,15 @@ export class Server extends Hawser {
  * package for this platform, or `PATH`.
  */
 export async function startServer(options: { nodes?: number } = {}): Promise<Server> {
-  const nodes = options.nodes ?? 1;
+  return startCluster(options.nodes ?? 1, []);
+}
+
+/** @internal Starts a cluster as `startServer` does, with further flags of `hawser dev`. */
+export async function startCluster(nodes: number, flags: string[]): Promise<Server> {
   for (let attempt = 1; ; attempt++) {
     const base = await freeBase(nodes);
     const program = findProgram();
-    const dev = spawn(program, ["dev", "--nodes", String(nodes), "--base-port", String(base)], {
+    const dev = spawn(program, ["dev", "--nodes", String(nodes), "--base-port", String(base), ...flags], {
       stdio: ["ignore", "pipe", "pipe"],
       detached: true,
     });
