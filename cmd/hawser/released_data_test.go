@@ -5,7 +5,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,9 +12,9 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cmd/hawser/internal/cmdutil"
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/testutil/compat"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // releasedAnswer records what a released binary printed for one command, run on that release's
@@ -105,13 +104,7 @@ func printed(t *testing.T, c *hawsertest.Cluster, line string) any {
 func startAtMaxLevel(t *testing.T) *hawsertest.Cluster {
 	t.Helper()
 	c := hawsertest.StartCluster(t, 1)
-	c.Eventually("the newest feature level", func() error {
-		status, err := c.Client().Cluster().Status(t.Context())
-		if err == nil && status.FeatureLevel < fsm.MaxLevel {
-			err = fmt.Errorf("the level is %d", status.FeatureLevel)
-		}
-		return err
-	})
+	simtest.AwaitLevel(t, c.Client())
 	return c
 }
 
