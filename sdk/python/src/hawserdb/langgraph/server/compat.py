@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import functools
 import os
 import types
@@ -44,11 +45,14 @@ _LANGGRAPH_PARTS = {
     **{f"{_NODE}.{name}": "" for name in ("bound", "channels", "copy", "mapper", "subgraphs")},
     "langgraph.pregel.main.Pregel.astream._put_checkpoint_fut": "",
     "langgraph.pregel.main.Pregel.__init__._serde_allowlist": "",
+    "langgraph.pregel._runner.arun_with_retry": "task",
+    "langgraph.pregel._runner.run_with_retry": "task",
+    "langgraph.types.PregelExecutableTask.proc": "",
     "langgraph.types._interrupt_id": "ns answered",
 }
 
 with LANGGRAPH.checked(_LANGGRAPH_PARTS):
-    from langgraph.pregel import Pregel
+    from langgraph.pregel import Pregel, _runner
     from langgraph.pregel._loop import PregelLoop
     from langgraph.runtime import RunControl, Runtime
     from langgraph.store.base import BaseStore
@@ -232,6 +236,24 @@ def subgraph_of(graph: Any, name: str) -> tuple[Any, bool]:
         else None
     )
     return subgraph, subgraph is not None and subgraph is node.bound
+
+
+@functools.cache
+def wrap_nodes(wrap: Callable[[Any, str, str], Any]) -> None:
+    """Make LangGraph call ``wrap(runnable, name, task_id)`` instead of each task's runnable."""
+    runner: Any = _runner
+    run, arun = runner.run_with_retry, runner.arun_with_retry
+
+    def wrapped(task: Any) -> Any:
+        return dataclasses.replace(task, proc=wrap(task.proc, task.name, task.id))
+
+    def run_wrapped(task: Any, *args: Any, **options: Any) -> Any:
+        return run(wrapped(task), *args, **options)
+
+    async def arun_wrapped(task: Any, *args: Any, **options: Any) -> Any:
+        return await arun(wrapped(task), *args, **options)
+
+    runner.run_with_retry, runner.arun_with_retry = run_wrapped, arun_wrapped
 
 
 class _NoSave:

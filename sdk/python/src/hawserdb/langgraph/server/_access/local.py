@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator, Mapping
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from .._common.traces import context_for_local_request
 from .auth import Caller
 
 CALLER = "hawserdb.caller"  # the key in the scope of a local request; the value None means that it must be authenticated
@@ -68,4 +69,4 @@ class LocalApp:
         serving = self.app(
             {**scope, "root_path": "", "state": dict(self.state), CALLER: caller}, receive, send
         )
-        await contextvars.Context().run(asyncio.ensure_future, serving)
+        await context_for_local_request().run(asyncio.ensure_future, serving)

@@ -11,6 +11,7 @@ from starlette.exceptions import HTTPException
 
 from ....aio import AsyncAgent
 from .._access.auth import ANY, Caller, Filter
+from .._common import traces
 from .._common.wire import Fields, Json, checked, exact, listed, new_id, pick
 from .._graph.lifecycle import LIFECYCLE, check_lifecycle
 from .._project.headers import merge_headers, split_headers
@@ -159,6 +160,16 @@ class Admission:
                 self._allowed,
                 also=await self._caller.authorize("threads.read", {"thread_id": self._thread_id}),
             )
+        is_cron = self._cron is not None
+        with traces.starting(
+            run["graph_id"], self._thread_id, self._run_id, is_cron=is_cron
+        ) as trace:
+            if trace:
+                run["trace"] = trace
+            await self._save(run)
+        return Admitted(run, self._thread, self._allowed)
+
+    async def _save(self, run: Json) -> None:
         await self._open_thread()
         checkpoint = run["request"]["checkpoint"]
         answers = await self._bind_answers(run)
@@ -180,7 +191,6 @@ class Admission:
             if self._run_agent.head and not self._may_exist:
                 await self._run_agent.delete()
             raise
-        return Admitted(run, self._thread, self._allowed)
 
     async def _authorize(self, protocol: str) -> Json:
         options = self._options
